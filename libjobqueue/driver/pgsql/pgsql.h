@@ -14,7 +14,7 @@
 enum {
     PG_SCHEMA_MAX = 63,     /* bytes in a schema name */
     PG_CACHED_QUEUES = 64,  /* queues for which a connection keeps a pgsql_marks */
-    PG_MAX_STATEMENTS = 80, /* more than the number of queries */
+    PG_MAX_STATEMENTS = 96, /* more than the number of queries */
     PG_MAX_WAKEUPS = 32     /* pgsql_wakeup timers that can run at once */
 };
 
@@ -126,6 +126,10 @@ int jobq__pgsql_call(pgsql_store *store, const char *sql, pgsql_params *args,
                      pgsql_lost_reply lost_reply, pgsql_rows *rows_out);
 int jobq__pgsql_call_integers(pgsql_store *store, const char *sql, pgsql_params *args,
                               pgsql_lost_reply lost_reply, int64_t *values, int count);
+/* Like jobq__pgsql_call, for a query of sql/queries/reads.sql. Behind a pooler it runs `pooled_sql`
+ * instead, which calls the equivalent stored function. */
+int jobq__pgsql_read(pgsql_store *store, const char *direct_sql, const char *pooled_sql,
+                     pgsql_params *args, pgsql_rows *rows_out);
 /* Gives the current operation another read_timeout_ms from now. */
 void jobq__pgsql_restart_deadline(pgsql_store *store);
 /* Closes the connection, and forgets its prepared statements, notifications and marks. */

@@ -6,6 +6,7 @@
 
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/admin.sql.inc"
+#include "driver/pgsql/sql/queries/reads.sql.inc"
 
 int jobq__pgsql_find(void *store, jobq_find_params *params)
 {
@@ -17,7 +18,7 @@ int jobq__pgsql_find(void *store, jobq_find_params *params)
     jobq__pgsql_add_text_array(&args, params->ids, params->count);
     jobq__pgsql_add_text(&args, params->queue);
     jobq__pgsql_add_bool(&args, params->omits_large);
-    rc = jobq__pgsql_call(store, SQL_FIND_JOBS, &args, PG_SAFE_TO_RETRY, &rows);
+    rc = jobq__pgsql_read(store, SQL_READ_JOBS, SQL_FIND_JOBS, &args, &rows);
     return rc ? rc
               : jobq__pgsql_free_rows(
                     &rows, jobq__sql_read_jobs(&rows.base, SORT_KEY_COLUMNS, params->out));

@@ -4,6 +4,7 @@
  */
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/admin.sql.inc"
+#include "driver/pgsql/sql/queries/reads.sql.inc"
 
 int jobq__pgsql_counts(void *store, jobq_slice queue, jobq_counts *counts_out)
 {
@@ -12,7 +13,7 @@ int jobq__pgsql_counts(void *store, jobq_slice queue, jobq_counts *counts_out)
     int rc;
 
     jobq__pgsql_add_text(&args, queue);
-    rc = jobq__pgsql_call(store, SQL_COUNT_JOBS, &args, PG_SAFE_TO_RETRY, &rows);
+    rc = jobq__pgsql_read(store, SQL_READ_COUNTS, SQL_COUNT_JOBS, &args, &rows);
     return rc ? rc : jobq__pgsql_free_rows(&rows, jobq__sql_read_counts(&rows.base, counts_out));
 }
 
@@ -34,22 +35,21 @@ int jobq__pgsql_count_backlog(void *store, jobq_backlog_page *page)
     return rc ? rc : jobq__pgsql_free_rows(&rows, jobq__sql_read_backlog_page(&rows.base, page));
 }
 
-static int list_queues(pgsql_store *store, const char *sql, jobq_batch *out)
+int jobq__pgsql_queues(void *store, jobq_batch *out)
 {
     pgsql_rows rows;
-    const int rc = jobq__pgsql_call(store, sql, NULL, PG_SAFE_TO_RETRY, &rows);
+    const int rc = jobq__pgsql_call(store, SQL_LIST_QUEUES, NULL, PG_SAFE_TO_RETRY, &rows);
 
     return rc ? rc : jobq__pgsql_free_rows(&rows, jobq__sql_read_queue_names(&rows.base, out));
 }
 
-int jobq__pgsql_queues(void *store, jobq_batch *out)
-{
-    return list_queues(store, SQL_LIST_QUEUES, out);
-}
-
 int jobq__pgsql_deferred_queues(void *store, jobq_batch *out)
 {
-    return list_queues(store, SQL_DEFERRED_QUEUES, out);
+    pgsql_rows rows;
+    const int rc =
+        jobq__pgsql_read(store, SQL_READ_DEFERRED_QUEUES, SQL_DEFERRED_QUEUES, NULL, &rows);
+
+    return rc ? rc : jobq__pgsql_free_rows(&rows, jobq__sql_read_queue_names(&rows.base, out));
 }
 
 int jobq__pgsql_now(void *store, int64_t *now_ms_out)

@@ -292,7 +292,7 @@ void jobq__pgsql_disconnect(pgsql_store *store)
  * recognized by the process id that it invents for the handshake, which differs from the real one
  * that the query returns.
  *
- * If the session is not shared, the query also sets a safe search path. */
+ * If the session is not shared, the query also sets a safe search path and planner options. */
 static int init_session(pgsql_store *store)
 {
     enum { PID, BACKEND_START, COLUMNS };
@@ -301,7 +301,7 @@ static int init_session(pgsql_store *store)
     int64_t row[COLUMNS];
     int rc;
 
-    /* The query sets the search path only if this is the session's process id. 0 never is. */
+    /* The query changes settings only if this is the session's process id. 0 never is. */
     jobq__pgsql_add_int(&args, store->config->listen ? handshake_pid : 0);
     store->pooled = true; /* assumed until the result arrives */
     rc = jobq__pgsql_run_integers(store, SQL_INIT_SESSION, &args, PG_SAFE_TO_RETRY, row, COLUMNS);
@@ -418,8 +418,8 @@ int jobq__pgsql_leave(pgsql_store *store, int rc)
     return rc;
 }
 
-int jobq__pgsql_call(pgsql_store *store, const char *sql, pgsql_params *args,
-                     pgsql_lost_reply lost_reply, pgsql_rows *rows_out)
+static int call(pgsql_store *store, const char *direct_sql, const char *pooled_sql,
+                pgsql_params *args, pgsql_lost_reply lost_reply, pgsql_rows *rows_out)
 {
     int rc = jobq__pgsql_enter(store);
 
@@ -429,8 +429,21 @@ int jobq__pgsql_call(pgsql_store *store, const char *sql, pgsql_params *args,
             jobq__buf_free(&args->bytes);
         return rc;
     }
-    rc = jobq__pgsql_run(store, sql, args, lost_reply, &rows_out->res);
+    rc = jobq__pgsql_run(store, store->pooled ? pooled_sql : direct_sql, args, lost_reply,
+                         &rows_out->res);
     return jobq__pgsql_leave(store, rc);
+}
+
+int jobq__pgsql_call(pgsql_store *store, const char *sql, pgsql_params *args,
+                     pgsql_lost_reply lost_reply, pgsql_rows *rows_out)
+{
+    return call(store, sql, sql, args, lost_reply, rows_out);
+}
+
+int jobq__pgsql_read(pgsql_store *store, const char *direct_sql, const char *pooled_sql,
+                     pgsql_params *args, pgsql_rows *rows_out)
+{
+    return call(store, direct_sql, pooled_sql, args, PG_SAFE_TO_RETRY, rows_out);
 }
 
 int jobq__pgsql_call_integers(pgsql_store *store, const char *sql, pgsql_params *args,

@@ -4,6 +4,7 @@
  */
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/jobs.sql.inc"
+#include "driver/pgsql/sql/queries/reads.sql.inc"
 
 enum { COLUMN_RESULT, COLUMN_NOW, COLUMN_KEY, COLUMN_VALUE };
 
@@ -36,6 +37,11 @@ static int read_result(const PGresult *res, jobq_attachments *params)
     return 0;
 }
 
+static bool is_client_read(const jobq_attachments *params)
+{
+    return !params->worker.p && params->read && params->write_count == 0;
+}
+
 int jobq__pgsql_attachments(void *store, jobq_attachments *params)
 {
     pgsql_params args = {0};
@@ -52,7 +58,10 @@ int jobq__pgsql_attachments(void *store, jobq_attachments *params)
     jobq__pgsql_add_bytes(&args, params->awaited);
     jobq__pgsql_add_bool(&args, params->read);
     jobq__pgsql_add_bool(&args, params->no_wait);
-    rc = jobq__pgsql_call(store, SQL_ATTACHMENTS, &args,
-                          params->write_count > 0 ? PG_REPORT_UNKNOWN : PG_SAFE_TO_RETRY, &rows);
+    if (is_client_read(params))
+        rc = jobq__pgsql_read(store, SQL_READ_ATTACHMENTS, SQL_ATTACHMENTS, &args, &rows);
+    else
+        rc = jobq__pgsql_call(store, SQL_ATTACHMENTS, &args,
+                              params->write_count ? PG_REPORT_UNKNOWN : PG_SAFE_TO_RETRY, &rows);
     return rc ? rc : jobq__pgsql_free_rows(&rows, read_result(rows.res, params));
 }

@@ -4,16 +4,22 @@
 -- another role's objects, so these queries qualify every function and operator.
 
 -- name: init_session
--- Returns the process id and start time of the backend, for terminate_backend. Also sets a safe
--- search path, unless there is a pooler, whose backends other clients share. A pooler shows in that
--- :expected_pid, the id reported on connecting, is not the backend's.
+-- Returns the process id and start time of the backend, for terminate_backend. Also gives the
+-- session the settings of ENTRY_POINT (common.sql), which reads.sql needs, unless there is a pooler,
+-- whose backends other clients share. A pooler shows in that :expected_pid, the id reported on
+-- connecting, is not the backend's.
 -- params: expected_pid
 SELECT
     backend.pid,
     backend.backend_start,
-    CASE WHEN backend.pid OPERATOR(pg_catalog.=) :expected_pid
-        THEN pg_catalog.set_config('search_path', 'pg_catalog, pg_temp', false)
-    END AS search_path
+    CASE WHEN backend.pid OPERATOR(pg_catalog.=) :expected_pid THEN ARRAY[
+        pg_catalog.set_config('search_path', 'pg_catalog, pg_temp', false),
+        pg_catalog.set_config('jit', 'off', false),
+        pg_catalog.set_config('enable_seqscan', 'off', false),
+        pg_catalog.set_config('enable_bitmapscan', 'off', false),
+        pg_catalog.set_config('max_parallel_workers_per_gather', '0', false),
+        pg_catalog.set_config('plan_cache_mode', 'force_generic_plan', false)]
+    END AS settings
 FROM (
     SELECT
         pg_catalog.pg_backend_pid() AS pid,

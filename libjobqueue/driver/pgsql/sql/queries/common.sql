@@ -36,6 +36,7 @@
 
 -- fragment: ENTRY_POINT
 -- The settings of a function that clients call. The functions that it calls inherit them.
+-- init_session (client.sql) repeats them.
 SET search_path = pg_catalog, pg_temp
 SET jit = off
 SET enable_seqscan = off

@@ -5,11 +5,12 @@
 -- fragment: default_of_version_column(number)
 -- The table schema_version is empty. It stores the versions as the defaults of its columns, so that
 -- a schema-only dump has them. This is NULL if the table does not exist.
+-- With matching types, a new session need not load every operator named "=".
 (
     SELECT pg_catalog.pg_get_expr(adbin, adrelid)::int
     FROM pg_catalog.pg_attrdef
-    WHERE adrelid OPERATOR(pg_catalog.=) pg_catalog.to_regclass('@.schema_version')
-        AND adnum OPERATOR(pg_catalog.=) {number}::smallint
+    WHERE adrelid OPERATOR(pg_catalog.=) pg_catalog.to_regclass('@.schema_version')::pg_catalog.oid
+        AND adnum OPERATOR(pg_catalog.=) {number}
 )
 
 -- name: get_schema_state

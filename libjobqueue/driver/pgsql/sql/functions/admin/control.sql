@@ -2,6 +2,8 @@
 --
 -- Pauses and resumes queues, and asks workers to restart.
 
+-- include: reads.sql
+
 -- Applies a CONTROL_* action. An empty name means all queues, and a `ttl` of 0 no time limit.
 -- Returns one row per pause, or one row with a NULL paused_queue if nothing is paused.
 CREATE OR REPLACE FUNCTION @.set_control(
@@ -33,20 +35,7 @@ BEGIN
         DELETE FROM @.pause AS pause WHERE pause.queue = queue_name;
     END IF;
 
-    SELECT control.version, control.generation
-    INTO control_version, generation
-    FROM @.control AS control;
-    RETURN QUERY
-    SELECT
-        now_ms,
-        control_version,
-        generation,
-        pause.queue AS paused_queue,
-        pause.until AS paused_until,
-        pause.attribution AS pause_attribution
-    FROM (SELECT) AS one_row
-    LEFT JOIN @.pause AS pause ON pause.until = 0 OR pause.until > now_ms
-    ORDER BY pause.queue;
+    RETURN QUERY {controls};
 END $$;
 
 -- Increments the control version, and tells the listeners.

@@ -3,6 +3,8 @@
 -- Finds and lists jobs. The list functions return the sort keys of a page (jobq__sql_sort_key), and
 -- job_info() then reads those jobs.
 
+-- include: reads.sql
+
 -- Returns the first max_jobs sort keys after the cursor (after_rank, after_time, after_seq).
 -- wanted_state is a state, or LIST_RETRYING for the jobs that wait for another try. reason_filter
 -- and min_age apply only to dead jobs, for which queue_name may also be NULL.
@@ -338,94 +340,12 @@ CREATE OR REPLACE FUNCTION @.job_info(
 BEGIN
     RETURN QUERY
     SELECT
-        j.queue,
-        CASE WHEN live_worker.id IS NOT NULL THEN {RESERVED} ELSE {unreserved_state} END AS state,
-        j.rank,
-        j.available_at,
-        j.id,
-        j.name,
-        j.version,
-        j.unique_key,
-        -- The stored `deliveries` and `fence` exclude the current reservation.
-        CASE
-            WHEN reservation.worker IS NULL THEN j.deliveries
-            ELSE @.increment(j.deliveries)
-        END AS deliveries,
-        j.failures,
-        j.crashes,
-        j.releases,
-        j.stalls,
-        j.snoozes,
-        j.snoozed_since,
-        j.snoozed_for,
-        j.due_since,
-        CASE WHEN reservation.worker IS NULL THEN j.fence ELSE @.increment(j.fence) END AS fence,
-        j.enqueued_at,
-        coalesce(j.deadline_base, j.enqueued_at) AS deadline_base,
-        j.suspensions,
-        j.died_at,
-        j.reason,
-        j.rescued,
-        live_worker.id AS reserved_by,
-        live_worker.lease_expires_at AS reserved_until,
-        j.cancel,
-        CASE WHEN NOT keys_only THEN j.header END AS header,
-        CASE
-            WHEN keys_only THEN NULL
-            WHEN omits_large AND length(j.body) > {LARGE_BYTES} THEN NULL
-            ELSE j.body
-        END AS body,
-        detail.error,
-        detail.history,
-        CASE
-            WHEN NOT (omits_large AND j.state = {DONE} AND length(detail.result) > {LARGE_BYTES})
-                THEN detail.result
-        END AS result,
-        j.keep_until,
-        j.group_name,
-        j.admission,
-        j.journaled,
-        j.tracked,
-        j.dedup_ms,
-        -- The job owns its key, waits for it (a successor), or has released it (NULL).
-        CASE
-            WHEN j.state <> {LIVE} OR j.unique_key IS NULL THEN {UNIQUE_NONE}
-            WHEN j.predecessor IS NULL THEN {UNIQUE_OWNER}
-            WHEN @.is_successor(j.predecessor) THEN {UNIQUE_SUCCESSOR}
-        END AS unique_role,
-        -- For a blocked job, this is its place.
-        sort_key.rank < 0 AS goes_first,
-        j.has_attachments,
-        j.awaited,
-        j.seq AS job_seq,
-        CASE
-            WHEN omits_large AND length(j.body) > {LARGE_BYTES} THEN length(j.body)
-        END AS omitted_bytes,
+        {job_columns},
         sort_key.rank AS key_rank,
         sort_key.time AS key_time,
         sort_key.seq AS key_seq
     FROM unnest(seqs, ranks, times) AS sort_key(seq, rank, time)
     -- Dead jobs are listed newest first, so their sort key has -seq.
     CROSS JOIN LATERAL (SELECT * FROM @.job AS job WHERE job.seq = abs(sort_key.seq) OFFSET 0) AS j
-    LEFT JOIN LATERAL (
-        SELECT *
-        FROM @.job_detail AS detail
-        WHERE detail.seq = j.seq
-            AND NOT keys_only
-        OFFSET 0
-    ) AS detail ON true
-    LEFT JOIN LATERAL (
-        SELECT *
-        FROM @.reserved AS reservation
-        WHERE reservation.seq = j.seq
-            AND j.state = {LIVE}
-        OFFSET 0
-    ) AS reservation ON true
-    LEFT JOIN LATERAL (
-        SELECT *
-        FROM @.worker AS worker
-        WHERE worker.key = reservation.worker
-            AND worker.lease_expires_at > now_ms
-        OFFSET 0
-    ) AS live_worker ON true;
+    {job_joins};
 END $$;

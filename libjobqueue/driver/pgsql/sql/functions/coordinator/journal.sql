@@ -2,6 +2,8 @@
 --
 -- Writes and reads the journal.
 
+-- include: reads.sql
+
 -- ---- writing ------------------------------------------------------------------------------------
 
 -- Writers only insert, so they never wait for each other or for a round.
@@ -201,13 +203,8 @@ BEGIN
     FROM new_floor;
 END $$;
 
--- Deferred pushes and signals are the only messages that have a job id.
 CREATE OR REPLACE FUNCTION @.deferred_queues() RETURNS SETOF text
 LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
 BEGIN
-    RETURN QUERY
-    SELECT DISTINCT journal.queue
-    FROM @.journal AS journal
-    WHERE journal.kind = {JOURNAL_MESSAGE}
-        AND journal.id IS NOT NULL;
+    RETURN QUERY {deferred_queues};
 END $$;
