@@ -25,6 +25,7 @@ from jobqueue import (
     QueueError,
     QueueFull,
 )
+from stores import Postgres
 from workload import (
     GROUPS,
     PROBED_COST,
@@ -207,13 +208,21 @@ class Operator:
         )
         return verdict, earlier
 
-    def do_push(self, spec):
+    def do_push(self, spec, queue=None):
         began = time.monotonic()
         try:
-            id = self.queue.push(spec["name"], spec, **spec["options"])
+            id = (queue or self.queue).push(spec["name"], spec, **spec["options"])
         except (DuplicateJob, QueueFull) as refusal:
             id = refusal
         return self.record_push(spec, id, began)
+
+    def do_push_in_request(self, spec):
+        """On PostgreSQL, a new handle pushes a unique job with statements of its own (rule B8)."""
+        if not isinstance(self.store, Postgres):
+            return self.do_push(spec)
+        with Queue(self.store.dsn) as queue, contextlib.closing(self.store.connect()) as connection:
+            connection.autocommit = True
+            return self.do_push(spec, queue.using(connection))
 
     def do_push_many(self, specs):
         began = time.monotonic()

@@ -419,6 +419,7 @@ class Workload:
         controls = ("pause", "resume", "run", "run", "remove")
         table = [  # name, the feature that it needs, weight, a function that returns its arguments
             ("push", None, 18, lambda: dict(spec=self.single())),
+            ("push_in_request", "unique", 6, lambda: dict(spec=self.single())),
             ("push_many", None, 3, self.bulk),
             ("push_many", "groups", 3, self.burst),
             ("push", "calls", 3, self.family),
