@@ -4,6 +4,8 @@
  */
 #include "php_jobqueue.h"
 
+#include <zend_exceptions.h>
+
 #include "queue/pdo.h"
 
 /* The extension does not depend on PDO, so the class may not exist. */
@@ -27,6 +29,11 @@ static bool call_pdo(zval *object, const char *method, zval *first, zval *second
                          : NULL;
         php_jobq_throw(php_jobq_ce_queue_exception, "cannot push through the PDO connection: %s",
                        text && Z_TYPE_P(text) == IS_STRING ? Z_STRVAL_P(text) : "unknown error");
+        if (text) { /* the view needs the server's error number, which precedes the message */
+            zval *number = zend_hash_index_find(Z_ARRVAL(info), PDO_ERROR_INFO_CODE);
+            zend_update_property_long(zend_ce_exception, EG(exception), ZEND_STRL("code"),
+                                      number ? zval_get_long(number) : 0);
+        }
         zval_ptr_dtor(&info);
     }
     return !EG(exception);

@@ -7,6 +7,7 @@
 
 #include <jobqueue/sys/dsn.h>
 #include <jobqueue/sys/view.h>
+#include <zend_exceptions.h>
 #include <zend_interfaces.h>
 #include <zend_weakrefs.h>
 
@@ -44,6 +45,20 @@ static void add_rows(jobq_rows *out, zval *rows)
     ZEND_HASH_FOREACH_END();
 }
 
+/* PDO's exceptions have the server's error number in errorInfo. Those of mysqli and Doctrine have
+ * it as their code. */
+static zend_long error_number_of(zend_object *exception)
+{
+    HashTable *properties = exception->handlers->get_properties(exception);
+    const zval *info = zend_hash_str_find_ind(properties, ZEND_STRL("errorInfo"));
+    zval unused;
+    const zval *number =
+        info && Z_TYPE_P(info) == IS_ARRAY
+            ? zend_hash_index_find(Z_ARRVAL_P(info), PDO_ERROR_INFO_CODE)
+            : zend_read_property(exception->ce, exception, ZEND_STRL("code"), true, &unused);
+    return number && Z_TYPE_P(number) == IS_LONG ? Z_LVAL_P(number) : 0;
+}
+
 /* `is_executing` makes the view reject a push from inside the connection's code, because it is not
  * reentrant. */
 static void query(php_jobq_queue *view, const jobq_statement *statement, jobq_rows *out)
@@ -64,6 +79,8 @@ static void query(php_jobq_queue *view, const jobq_statement *statement, jobq_ro
     }
     if (!EG(exception)) {
         add_rows(out, &rows);
+    } else if (instanceof_function(EG(exception)->ce, zend_ce_exception)) {
+        jobq_rows_set_error_number(out, error_number_of(EG(exception)));
     }
     zval_ptr_dtor(&rows);
     view->is_executing = false;

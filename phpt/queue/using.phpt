@@ -93,7 +93,8 @@ $counted = $queue->using($count = function (string $sql, array $parameters) use 
 $counted->push('first');
 $statements = 0;
 $queue->using($count)->pushMany(array_fill(0, 50, ['bulk', 1]));
-echo 'few round trips: ', json_encode($statements === 1 || store_kind() === 'sqlite'), "\n";
+$expected = ['postgres' => 1, 'mariadb' => 2, 'sqlite' => 7][store_kind()];
+echo 'few round trips: ', json_encode($statements === $expected), "\n";
 echo drain($queue), "\n";
 
 // A callable is assumed to be in a transaction, unless a second one says otherwise.

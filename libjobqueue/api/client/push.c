@@ -144,9 +144,9 @@ static bool any_takes_unique_key(const jobq_push *items, size_t n)
     return false;
 }
 
-/* Chooses the connection that writes unique keys. With a database server, this is always the
- * library's own, because the application's connection might keep the keys locked. Returns an error
- * code if the two connections lead to different databases. */
+/* Chooses the connection that writes unique keys. With a database server, this is the library's
+ * own, because it must first apply deferred pushes, and the application's routines take no key.
+ * Returns an error code if the two connections lead to different databases. */
 static int choose_store_for_unique_keys(jobq_queue *queue, jobq__store **store_out)
 {
     *store_out = jobq__queue_for_shared_rows(queue)->store;
@@ -176,7 +176,14 @@ static int send_items(jobq_queue *queue, jobq_push *items, size_t n)
     int rc = 0;
 
     if (any_takes_unique_key(items, n)) {
-        rc = choose_store_for_unique_keys(queue, &store);
+        bool is_pushed = false;
+
+        if (queue->parent && n == 1)
+            rc = jobq__view_try_unique_push(queue, items, &is_pushed);
+        if (rc == 0 && is_pushed)
+            return 0;
+        if (rc == 0)
+            rc = choose_store_for_unique_keys(queue, &store);
         if (rc >= 0)
             rc = apply_earlier_deferred_pushes(store, items, n);
     }

@@ -19,6 +19,10 @@ jobq_queue *jobq__queue_for_shared_rows(jobq_queue *queue);
  * otherwise an error code. */
 int jobq__view_check_database(jobq_queue *view);
 
+/* Offers a job with a unique key to the application's connection, which must have no transaction
+ * open. Sets *is_pushed_out if the item has its result. Returns 0 or an error code. */
+int jobq__view_try_unique_push(jobq_queue *view, jobq_push *item, bool *is_pushed_out);
+
 /* A compare-and-swap in the key-value data of the queue named `queue`. If two transactions create a
  * batch or chain with the same application-chosen id, this lets only one of them claim the id.
  *

@@ -74,10 +74,8 @@ static void build_statement(jobq__view_op *op, jobq_tx_params *params)
         keep_error(op, store->driver->tx_statement(op->connection->builder, params));
 }
 
-jobq_statement jobq__view_build_push(jobq__view_op *op, const jobq_push *item, bool is_simple)
+jobq_statement jobq__view_build_push(jobq__view_op *op, jobq_tx_params params)
 {
-    jobq_tx_params params = {.push = item, .is_simple = is_simple};
-
     build_statement(op, &params);
     return params.statement;
 }
@@ -87,6 +85,7 @@ void jobq__view_execute(jobq__view_op *op, jobq_statement statement)
     const jobq__view_connection *connection = op->connection;
 
     jobq__buf_reset(&op->rows.values);
+    op->rows.error_number = 0;
     if (!op->error && (op->text.failed || op->params.failed))
         keep_error(op, jobq__error_nomem());
     if (!op->error) /* rewrite the placeholders in the style of the application's client */
@@ -123,6 +122,11 @@ void jobq_rows_add(jobq_rows *rows, const char *p, size_t n)
 
     rows->values.failed |= p && !value.p;
     jobq__buf_add(&rows->values, &value, sizeof(value));
+}
+
+void jobq_rows_set_error_number(jobq_rows *rows, int64_t number)
+{
+    rows->error_number = number;
 }
 
 size_t jobq__view_value_count(const jobq__view_op *op)

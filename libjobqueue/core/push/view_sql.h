@@ -35,7 +35,8 @@ typedef struct {
 /* A statement's result, which `execute` fills with text values, row by row. */
 struct jobq_rows {
     jobq_batch *memory;
-    jobq__buf values; /* an array of NUL-terminated jobq_slice */
+    jobq__buf values;     /* an array of NUL-terminated jobq_slice */
+    int64_t error_number; /* see jobq_rows_set_error_number */
 };
 
 /* One operation, such as a push, which can take several statements. */
@@ -65,9 +66,8 @@ bool jobq__view_has_room(const jobq__view_op *op, size_t count);
 void jobq__view_run(jobq__view_op *op, const char *sql);
 /* The same for SQL whose table names are final. */
 void jobq__view_run_text(jobq__view_op *op, jobq_slice text);
-/* Returns the statement that stores a job, including its parameters. jobq_tx_params describes
- * `is_simple`. */
-jobq_statement jobq__view_build_push(jobq__view_op *op, const jobq_push *item, bool is_simple);
+/* Returns the statement that pushes `params.push`, including its parameters. */
+jobq_statement jobq__view_build_push(jobq__view_op *op, jobq_tx_params params);
 /* Executes a statement that has its own parameters. */
 void jobq__view_execute(jobq__view_op *op, jobq_statement statement);
 

@@ -34,9 +34,17 @@ typedef struct {
     int default_port;
     jobq_tx_encoder encode_bytes; /* NULL if binary parameters are sent as they are */
     bool sends_text_as_bytes;     /* names and ids are binary parameters too */
-    /* How many pushes after a new connection use the simple statement (`is_simple`). */
-    int64_t max_simple_pushes;
-    bool has_simple_groups; /* the simple statement also takes a job with a group */
+
+    /* --- the cheaper kinds of push (jobq_tx_kind) --- */
+    int64_t max_simple_pushes; /* how many pushes after a new connection use JOBQ_TX_SIMPLE */
+    bool takes_groups;         /* they also take jobs with a group */
+    bool has_bulk_check;
+    /* The number of the error with which JOBQ_TX_BULK can fail if an id is taken, or 0. Such a
+     * statement has stored nothing, and leaves the transaction usable. */
+    int64_t duplicate_error;
+    /* (queue) returns a row if JOBQ_TX_SIMPLE and JOBQ_TX_MERGE may push a unique job to the queue,
+     * because no deferred push must be applied first. NULL if they never may. */
+    const char *unique_check;
 
     /* --- checking that the application is connected to the store's database --- */
     /* Returns three columns: jobq_database's id and version, and the database's name for error
@@ -105,6 +113,24 @@ typedef struct {
     jobq_param value;
 } jobq_fenced_params;
 
+/* The statements that push. All but the first are cheaper for some jobs, need `database`, and may
+ * decline for any reason: they then store nothing and return no row. None of those takes a deferred
+ * push, except for an idempotent one on SQLite. */
+typedef enum {
+    /* Pushes any job. Returns an id and a result, such as "stored". */
+    JOBQ_TX_GENERAL,
+    /* Inserts a job that is not journaled, and returns a row. It is cheap on a new connection. */
+    JOBQ_TX_SIMPLE,
+    /* For a job whose unique key is taken. Like JOBQ_TX_GENERAL, but it never adds a job. */
+    JOBQ_TX_MERGE,
+    /* Returns the store's time if the jobs can be passed to JOBQ_TX_BULK. */
+    JOBQ_TX_BULK_CHECK,
+    /* Pushes `push_count` jobs with distinct ids and no unique keys. Returns the position, counted
+     * from 1, and the result of each job that it has refused, and at least one row with the
+     * position 0. After JOBQ_TX_BULK_CHECK, it instead stores all jobs and returns no row. */
+    JOBQ_TX_BULK
+} jobq_tx_kind;
+
 /* Builds a statement for the application to execute in its own transaction. Exactly one of the
  * first three fields is set, and says what the statement does. */
 typedef struct {
@@ -116,11 +142,9 @@ typedef struct {
      * connect. If the application runs a push statement on any other database, that must store
      * nothing and return no row. */
     const jobq_database *database;
-    /* Servers only, with `database` and a `push` that is not journaled or deferred, and has no
-     * group unless has_simple_groups is set. Asks for a statement that is cheap on a new
-     * connection. It returns a row if it has stored the job, and may decline for any reason by
-     * returning none. */
-    bool is_simple;
+    jobq_tx_kind kind; /* used with `push` */
+    size_t push_count; /* for the bulk kinds: the length of `push` */
+    int64_t now_ms;    /* for JOBQ_TX_BULK: what JOBQ_TX_BULK_CHECK has returned */
     jobq_batch *out;
     jobq_statement statement; /* output, allocated in `out` */
 } jobq_tx_params;

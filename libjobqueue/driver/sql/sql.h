@@ -150,6 +150,7 @@ static inline jobq_param jobq__tx_database_id(const jobq_tx_params *request)
 /* The two jobq_tx_encoders. The first writes "\x00ff", and the second "AP8=". */
 jobq_slice jobq__tx_hex(jobq_batch *out, jobq_slice bytes);
 jobq_slice jobq__tx_base64(jobq_batch *out, jobq_slice bytes);
+void jobq__tx_add_hex(jobq__buf *out, jobq_slice bytes); /* adds only the digits */
 /* Copies the SQL and its parameters into request->statement. If `encode` is set, it converts the
  * binary parameters to text. Returns 0 or JOBQ_ENOMEM. */
 int jobq__tx_set_statement(jobq_tx_params *request, const char *text, const jobq_param *params,

@@ -21,6 +21,14 @@ jobq_slice jobq__tx_hex(jobq_batch *out, jobq_slice bytes)
     return jobq__slice(text, length);
 }
 
+void jobq__tx_add_hex(jobq__buf *out, jobq_slice bytes)
+{
+    if (bytes.n == 0 || !jobq__buf_reserve(out, 2 * bytes.n))
+        return;
+    jobq__put_hex(out->p + out->n, bytes.p, bytes.n);
+    out->n += 2 * bytes.n;
+}
+
 jobq_slice jobq__tx_base64(jobq_batch *out, jobq_slice bytes)
 {
     const size_t length = jobq__base64_length(bytes.n);

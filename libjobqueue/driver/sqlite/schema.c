@@ -156,6 +156,7 @@ _Static_assert(JOBQ__REQUIRED_VERSION == 1, "jobq_tx_dialect.schema must include
  * library's own connection could not create missing tables. */
 const jobq_tx_dialect jobq__sqlite_tx_dialect = {
     JOBQ__SQL_TX_QUERIES,
+    .takes_groups = true,
     .key_get_latest = SQL_TX_KEY_GET,
     .has_single_writer = true,
     .savepoint = SQL_TX_SAVEPOINT,

@@ -46,6 +46,7 @@ enum {
     /* The server's error numbers that the driver handles specially. */
     MYSQL_DATABASE_DENIED = 1044,
     MYSQL_NULL_NOT_ALLOWED = 1048,
+    MYSQL_DUPLICATE_ENTRY = 1062,
     MYSQL_PARSE_ERROR = 1064,
     MYSQL_LOCK_WAIT_TIMEOUT = 1205,
     MYSQL_READ_ONLY = 1290,

@@ -105,14 +105,14 @@ static const error_mapping error_map[] = {
     {1836, JOBQ_EIO, DEMOTED, NULL}, /* read-only mode */
     {1874, JOBQ_EIO, DEMOTED, NULL}, /* innodb_read_only */
     /* invalid or oversized values */
-    {1062, JOBQ_EEXISTS, 0, NULL}, /* duplicate key */
-    {1118, JOBQ_EINVAL, 0, NULL},  /* row too large */
-    {1264, JOBQ_EINVAL, 0, NULL},  /* value out of range */
-    {1292, JOBQ_EINVAL, 0, NULL},  /* incorrect value */
-    {1301, JOBQ_ELIMIT, 0, NULL},  /* result exceeds max_allowed_packet */
-    {1366, JOBQ_EINVAL, 0, NULL},  /* incorrect value for a column */
-    {1406, JOBQ_EINVAL, 0, NULL},  /* value too long */
-    {1690, JOBQ_EINVAL, 0, NULL},  /* arithmetic overflow */
+    {MYSQL_DUPLICATE_ENTRY, JOBQ_EEXISTS, 0, NULL},
+    {1118, JOBQ_EINVAL, 0, NULL}, /* row too large */
+    {1264, JOBQ_EINVAL, 0, NULL}, /* value out of range */
+    {1292, JOBQ_EINVAL, 0, NULL}, /* incorrect value */
+    {1301, JOBQ_ELIMIT, 0, NULL}, /* result exceeds max_allowed_packet */
+    {1366, JOBQ_EINVAL, 0, NULL}, /* incorrect value for a column */
+    {1406, JOBQ_EINVAL, 0, NULL}, /* value too long */
+    {1690, JOBQ_EINVAL, 0, NULL}, /* arithmetic overflow */
     {1153, JOBQ_ELIMIT, BROKEN, "max_allowed_packet is too small"},
     {2020, JOBQ_ELIMIT, BROKEN, "max_allowed_packet is too small"},
     {2008, JOBQ_ENOMEM, BROKEN, NULL}, /* out of memory in the client */

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Builds statements that push or complete a job in the application's own transaction. Each calls a
+ * Builds statements that push or complete a job in the application's own transaction. Most call a
  * stored routine. For a store in the database `shop`:
  *
  *     push             SELECT ... `shop`.jobqueue_push(...)     a function
  *     push, fallback   CALL `shop`.jobqueue_push(...)           a procedure
  *     push, simple     CALL `shop`.jobqueue_push_simple_1(...)  a procedure
+ *     push, bulk       INSERT INTO `shop`.jobqueue_job ...
  *     complete         CALL `shop`.jobqueue_done(...)           a procedure
  *
  * The function is preferred, because one statement can call it for many jobs. But with binary
@@ -18,6 +19,7 @@
 #include <jobqueue/sys/array.h>
 
 #include "driver/mysql/mysql.h"
+#include "driver/mysql/sql/queries/common.sql.inc"
 #include "driver/mysql/sql/queries/jobs/tx_statement.sql.inc"
 #include "driver/sql/sql.h"
 #include "util/str.h"
@@ -130,6 +132,79 @@ static int build_simple_push(const mysql_store *store, jobq_tx_params *params)
     return build_statement(store, params, SQL_TX_PUSH_SIMPLE, values, JOBQ_ARRAY_LENGTH(values));
 }
 
+/* A hexadecimal literal needs no escaping, and does not depend on the session's character set. */
+static void add_literal(jobq__buf *sql, const char *prefix, jobq_slice bytes)
+{
+    jobq__buf_adds(sql, prefix);
+    jobq__buf_adds(sql, "X'");
+    jobq__tx_add_hex(sql, bytes);
+    jobq__buf_addc(sql, '\'');
+}
+
+static int build_bulk_check(const mysql_store *store, jobq_tx_params *params)
+{
+    const jobq_push *items = params->push;
+    const jobq_param database_id = jobq__tx_database_id(params);
+    jobq__buf queues = {0}, ids = {0}, sql = {0};
+    const char *text;
+    int rc;
+
+    for (size_t i = 0; i < params->push_count; i++) {
+        if (i == 0 || !jobq__slice_equal(items[i].queue, items[i - 1].queue))
+            add_literal(&queues, ",", items[i].queue);
+        if (!items[i].fresh_id)
+            add_literal(&ids, ",", items[i].id);
+    }
+    jobq__buf_addf(&sql, SQL_TX_BULK_CHECK, jobq__buf_text(&queues), jobq__buf_text(&ids));
+    text = jobq__buf_text(&sql);
+    rc = queues.failed || ids.failed || sql.failed
+             ? jobq__error_nomem()
+             : build_statement(store, params, text, &database_id, 1);
+    jobq__buf_free(&queues);
+    jobq__buf_free(&ids);
+    jobq__buf_free(&sql);
+    return rc;
+}
+
+static void add_bulk_row(jobq__buf *sql, const jobq_push *item, long long now_ms)
+{
+    const long long due_ms = item->at_ms > 0 ? item->at_ms : now_ms + item->delay_ms;
+
+    add_literal(sql, "(", item->id);
+    add_literal(sql, ",", item->queue);
+    add_literal(sql, ",", item->name);
+    jobq__buf_addf(sql, ",%d,%d,%d,%d,%lld,%lld,%lld,", (int)item->version,
+                   jobq__sql_rank(item->priority), item->journaled, item->tracked,
+                   (long long)item->dedup_ms, now_ms, now_ms);
+    if (due_ms > now_ms)
+        jobq__buf_addf(sql, "%lld,%lld,%d,", due_ms, due_ms, SQL_STATE_DELAYED);
+    else
+        jobq__buf_addf(sql, "%lld,NULL,%d,", now_ms, SQL_STATE_READY);
+    jobq__buf_adds(sql, SQL_TX_BULK_ADD_ROW);
+}
+
+static int build_bulk_push(const mysql_store *store, jobq_tx_params *params)
+{
+    const size_t count = 2 * params->push_count;
+    jobq_param *values = jobq_batch_alloc(params->out, count * sizeof(*values));
+    jobq__buf sql = {0};
+    const char *text;
+    int rc;
+
+    if (!values)
+        return jobq__error_nomem();
+    for (size_t i = 0; i < params->push_count; i++) {
+        jobq__buf_adds(&sql, i == 0 ? SQL_TX_BULK_ADD " " : ",");
+        add_bulk_row(&sql, &params->push[i], params->now_ms);
+        values[2 * i] = jobq__sql_blob(params->push[i].header);
+        values[2 * i + 1] = jobq__sql_blob(params->push[i].body);
+    }
+    text = jobq__buf_text(&sql);
+    rc = sql.failed ? jobq__error_nomem() : build_statement(store, params, text, values, count);
+    jobq__buf_free(&sql);
+    return rc;
+}
+
 static int build_done(const mysql_store *store, jobq_tx_params *params)
 {
     const jobq_settlement *done = params->done;
@@ -160,8 +235,12 @@ int jobq__mysql_tx_statement(void *handle, jobq_tx_params *params)
     }
     if (params->sql)
         return build_statement(store, params, params->sql, NULL, 0);
-    if (params->is_simple)
+    if (params->kind == JOBQ_TX_SIMPLE)
         return build_simple_push(store, params);
+    if (params->kind == JOBQ_TX_BULK_CHECK)
+        return build_bulk_check(store, params);
+    if (params->kind == JOBQ_TX_BULK)
+        return build_bulk_push(store, params);
     return params->push ? build_push(store, params) : build_done(store, params);
 }
 
@@ -192,6 +271,8 @@ const jobq_tx_dialect jobq__mysql_tx_dialect = {
     .encode_bytes = jobq__tx_base64,
     .sends_text_as_bytes = true,
     .max_simple_pushes = INT64_MAX,
+    .has_bulk_check = true,
+    .duplicate_error = MYSQL_DUPLICATE_ENTRY,
     .database_check = SQL_TX_DATABASE_CHECK,
     .identify = identify,
     .key_get_latest = SQL_TX_KEY_GET_LATEST,

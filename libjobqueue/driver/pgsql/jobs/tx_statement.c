@@ -53,19 +53,25 @@ static jobq_param positive_or_null(int64_t value)
     return value > 0 ? jobq__sql_integer(value) : (jobq_param){.type = JOBQ_PARAM_NULL};
 }
 
+static jobq_param boolean(bool value)
+{
+    return jobq__sql_string(jobq__slice_text(value ? "true" : "false"));
+}
+
 static int build_simple_push(pgsql_store *store, jobq_tx_params *params)
 {
-    enum { LEADING_VALUES = 10, MAX_VALUES = 14 };
+    enum { LEADING_VALUES = 11, MAX_VALUES = 15 };
     const jobq_push *item = params->push;
     const bool is_delayed = item->at_ms > 0 || item->delay_ms > 0;
     jobq_param values[MAX_VALUES] = {
         jobq__sql_string(item->id),
         jobq__sql_string(item->name),
         jobq__sql_integer(item->version),
-        jobq__sql_string(jobq__slice_text(item->tracked ? "true" : "false")),
+        boolean(item->tracked),
         positive_or_null(item->dedup_ms),
         jobq__sql_blob(item->header),
         jobq__sql_blob(item->body),
+        jobq__sql_blob(item->unique),
         jobq__sql_string(item->queue),
         jobq__sql_blob(item->group),
         jobq__sql_integer(jobq__sql_rank(item->priority)),
@@ -82,6 +88,87 @@ static int build_simple_push(pgsql_store *store, jobq_tx_params *params)
     values[count++] = jobq__sql_integer((int64_t)item->body.n);
     return build_statement(store, params, is_delayed ? SQL_TX_PUSH_DELAYED : SQL_TX_PUSH_READY,
                            values, count);
+}
+
+static int build_merge(pgsql_store *store, jobq_tx_params *params)
+{
+    enum { KEEPING_VALUES = 4 };
+    const jobq_push *item = params->push;
+    const jobq_param values[] = {
+        jobq__sql_string(item->queue),
+        jobq__sql_blob(item->unique),
+        jobq__sql_string(item->id),
+        jobq__tx_database_id(params),
+        positive_or_null(item->at_ms),
+        jobq__sql_integer(item->delay_ms),
+        positive_or_null(item->max_wait_ms),
+        jobq__sql_string(item->name),
+        jobq__sql_integer(item->version),
+        jobq__sql_integer(jobq__sql_rank(item->priority)),
+        boolean(item->tracked),
+        jobq__sql_blob(item->header),
+        jobq__sql_blob(item->body),
+        jobq__sql_blob(item->group),
+        jobq__sql_integer((int64_t)item->body.n),
+    };
+
+    if (item->on_duplicate != JOBQ_DUPLICATE_REPLACE)
+        return build_statement(store, params, SQL_TX_MERGE_KEEPING, values, KEEPING_VALUES);
+    return build_statement(store, params, SQL_TX_MERGE_REPLACING, values,
+                           JOBQ_ARRAY_LENGTH(values));
+}
+
+/* Adds an element to one of the lists of tx_push_bulk. */
+static void add_line(jobq__buf *list, jobq_param value, bool is_first)
+{
+    if (!is_first)
+        jobq__buf_addc(list, '\n');
+    if (value.type == JOBQ_PARAM_INT) {
+        jobq__buf_addf(list, "%lld", (long long)value.integer);
+    } else if (value.type == JOBQ_PARAM_TEXT) {
+        jobq__buf_add(list, value.bytes.p, value.bytes.n);
+    } else if (value.type == JOBQ_PARAM_BYTES) {
+        jobq__buf_adds(list, "\\x");
+        jobq__tx_add_hex(list, value.bytes);
+    }
+}
+
+static int build_bulk_push(pgsql_store *store, jobq_tx_params *params)
+{
+    enum { DATABASE_ID = 3, VALUE_COUNT = 13 };
+    jobq__buf lists[VALUE_COUNT] = {0};
+    jobq_param values[VALUE_COUNT];
+    bool failed = false;
+    int rc;
+
+    for (size_t i = 0; i < params->push_count; i++) {
+        const jobq_push *item = &params->push[i];
+        /* The creator of a flow has checked the capacity for all of its jobs. */
+        const int flags = (item->journaled ? PG_ITEM_JOURNALED | PG_ITEM_IGNORES_CAPACITY : 0) |
+                          (item->tracked ? PG_ITEM_TRACKED : 0);
+        const jobq_param row[VALUE_COUNT] = {
+            jobq__sql_string(item->queue),    jobq__sql_integer(item->delay_ms),
+            positive_or_null(item->at_ms),    [DATABASE_ID] = {.type = JOBQ_PARAM_NULL},
+            jobq__sql_string(item->id),       jobq__sql_string(item->name),
+            jobq__sql_integer(item->version), jobq__sql_integer(jobq__sql_rank(item->priority)),
+            jobq__sql_blob(item->header),     jobq__sql_blob(item->body),
+            jobq__sql_blob(item->group),      jobq__sql_integer(flags),
+            positive_or_null(item->dedup_ms),
+        };
+
+        for (size_t k = 0; k < VALUE_COUNT; k++)
+            add_line(&lists[k], row[k], i == 0);
+    }
+    for (size_t k = 0; k < VALUE_COUNT; k++) {
+        values[k] = jobq__sql_string(jobq__slice(lists[k].p, lists[k].n));
+        failed |= lists[k].failed;
+    }
+    values[DATABASE_ID] = jobq__tx_database_id(params);
+    rc = failed ? jobq__error_nomem()
+                : build_statement(store, params, SQL_TX_PUSH_BULK, values, VALUE_COUNT);
+    for (size_t k = 0; k < VALUE_COUNT; k++)
+        jobq__buf_free(&lists[k]);
+    return rc;
 }
 
 /* Used for a unique or idempotent job, whose key or id would otherwise stay locked until the
@@ -121,8 +208,12 @@ int jobq__pgsql_tx_statement(void *store, jobq_tx_params *params)
         return build_statement(store, params, params->sql, NULL, 0);
     if (!params->push)
         return build_done(store, params);
-    if (params->is_simple)
+    if (params->kind == JOBQ_TX_SIMPLE)
         return build_simple_push(store, params);
+    if (params->kind == JOBQ_TX_MERGE)
+        return build_merge(store, params);
+    if (params->kind == JOBQ_TX_BULK)
+        return build_bulk_push(store, params);
     return params->push->deferred.p ? build_deferred_push(store, params)
                                     : build_push(store, params);
 }
@@ -147,7 +238,8 @@ const jobq_tx_dialect jobq__pgsql_tx_dialect = {
     /* Planning the simple statement this often costs as much as compiling the stored functions,
      * whose plans the server keeps. */
     .max_simple_pushes = 10,
-    .has_simple_groups = true,
+    .takes_groups = true,
+    .unique_check = SQL_TX_UNIQUE_CHECK,
     .database_check = SQL_TX_DATABASE_CHECK,
     .identify = identify,
     .has_schema = SQL_TX_HAS_SCHEMA,

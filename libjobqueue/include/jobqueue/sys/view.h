@@ -20,6 +20,11 @@ typedef struct jobq_rows jobq_rows;
  * for SQL's NULL. @since 0.1 */
 JOBQ_API void jobq_rows_add(jobq_rows *rows, const char *p, size_t n);
 
+/* Reports the server's number for the error of a failed statement, if the client tells it. Without
+ * it, a bulk push on MySQL fails if another transaction takes one of its ids meanwhile, instead of
+ * rejecting that job. @since 0.2 */
+JOBQ_API void jobq_rows_set_error_number(jobq_rows *rows, int64_t number);
+
 /* Executes a statement on the application's connection, and adds all values of its result to
  * `rows`. Returns false if the statement failed, which fails the push with JOBQ_ECALLBACK. It may
  * be called again after a failure, to clean up. The view's parent is not in use during the call, so
@@ -59,7 +64,7 @@ JOBQ_API void jobq_view_set_in_transaction(jobq_queue *view, bool in_transaction
 /* Tells the view whether the store's DSN was derived from the current settings of its connection,
  * which it does not assume at first. If so, the database's name suffices to check the connection.
  * The parent then connects only if that name or the schema's version is not the expected one, and
- * for a push with `unique` outside a transaction. @since 0.1 */
+ * possibly for a push with `unique` outside a transaction. @since 0.1 */
 JOBQ_API void jobq_view_set_derived(jobq_queue *view, bool is_derived);
 
 /* Adds jobs to the flow of a running job, like jobq_job_add_members, but in the application's

@@ -27,6 +27,25 @@ static bool add_values(jobq_rows *rows, PyObject *values)
     return count >= 0; /* -1 if `values` is not a list */
 }
 
+/* Returns the server's error number from the exception that is set, or 0. The clients of MySQL make
+ * it the first argument, as does Django. SQLAlchemy has the client's exception in `orig`. */
+static long read_error_number(void)
+{
+    PyObject *type, *value, *traceback;
+    PyErr_Fetch(&type, &value, &traceback);
+    PyErr_NormalizeException(&type, &value, &traceback);
+    PyObject *original = PyObject_GetAttrString(value, "orig");
+    PyErr_Clear();
+    PyObject *args = PyObject_GetAttrString(original ? original : value, "args");
+    PyObject *first = args ? PySequence_GetItem(args, 0) : NULL;
+    const long number = first && PyLong_Check(first) ? PyLong_AsLong(first) : 0;
+    Py_XDECREF(first);
+    Py_XDECREF(args);
+    Py_XDECREF(original);
+    PyErr_Restore(type, value, traceback);
+    return number;
+}
+
 /* Runs a statement on the application's connection and adds its result to `rows`. On failure it
  * returns false and leaves the exception set, so that the push raises it. */
 static bool run_statement(core_queue *view, const jobq_statement *statement, jobq_rows *rows)
@@ -42,6 +61,9 @@ static bool run_statement(core_queue *view, const jobq_statement *statement, job
     PyObject *arguments = core_statement_make(statement);
     PyObject *values = arguments ? PyObject_CallObject(view->execute, arguments) : NULL;
     bool ok = values && add_values(rows, values);
+    if (!ok) {
+        jobq_rows_set_error_number(rows, read_error_number());
+    }
     Py_XDECREF(values);
     Py_XDECREF(arguments);
     if (!core_queue_lock(view)) {

@@ -69,9 +69,44 @@ WHERE NOT EXISTS (
     SELECT FROM pg_catalog.pg_database WHERE datname = :name::text AND datname <> current_database()
 );
 
+-- ---- bulk pushes --------------------------------------------------------------------------------
+
+-- fragment: list(parameter)
+-- An array that arrives with one element per line, and an empty line for NULL. The server reads
+-- that faster than an array literal, and no name can contain a line break.
+string_to_array({parameter}::text, chr(10), '')
+
+-- name: tx_push_bulk
+-- Uses the same function as the store's own connection. That would notify only workers which are
+-- idle now, whereas one may become idle before the application commits.
+-- params: queues, delays, times, store_database_id
+-- params: ids, names, versions, ranks, headers, bodies, groups, flags, dedups_ms
+WITH given AS MATERIALIZED (
+    SELECT {list(:queues)} AS queues, {list(:delays)}::bigint[] AS delays,
+        {list(:times)}::bigint[] AS times, @.now_ms() AS now_ms
+    WHERE :store_database_id::text = {connected_database_id}
+)
+SELECT item, CASE result WHEN {EEXISTS} THEN 'duplicate' WHEN {EFULL} THEN 'full' END AS result
+FROM given, @.push_items(
+    {list(:ids)}, queues, {list(:names)}, {list(:versions)}::int[], {list(:ranks)}::smallint[],
+    delays, times, keys => NULL, headers => {list(:headers)}::bytea[],
+    bodies => {list(:bodies)}::bytea[], max_waits => NULL, group_names => {list(:groups)}::bytea[],
+    flags => {list(:flags)}::smallint[], dedups_ms => {list(:dedups_ms)}::bigint[],
+    may_notify => false)
+UNION ALL
+SELECT 0 AS item, CASE WHEN {LISTEN} THEN
+    @.notify_queue(queue, min(due), now_ms, count(*), always => true, is_push => true)::text
+END AS result
+FROM (
+    SELECT now_ms, unnest(queues) AS queue,
+        @.item_due_at(unnest(times), unnest(delays), now_ms) AS due
+    FROM given
+) job
+GROUP BY queue, now_ms, due > now_ms;
+
 -- ---- simple pushes ------------------------------------------------------------------------------
 
--- The "simple" pushes on the application's connection (core/push/view.c). They return no row
+-- The "simple" pushes on the application's connection (JOBQ_TX_SIMPLE). They return no row
 -- unless they have stored the job. tx_push then decides.
 --
 -- They are written for a new connection, which must load every table, function, operator and cast
@@ -92,11 +127,11 @@ SELECT :queue::text AS queue_name, :group::text::bytea AS job_group, :rank::smal
 -- fragment: insert_job(available_at)
 -- The statement continues with a subquery that has the columns of `given`.
 INSERT INTO @.job (
-    id, name, version, tracked, dedup_ms, header, body, queue, group_name, rank, enqueued_at,
-    available_at
+    id, name, version, tracked, dedup_ms, header, body, unique_key, queue, group_name, rank,
+    enqueued_at, available_at
 )
 SELECT :id, :name, :version, :tracked::text::boolean, :dedup_ms, :header::text::bytea,
-    :body::text::bytea, queue_name, job_group, job_rank, now_ms, {available_at}
+    :body::text::bytea, :key::text::bytea, queue_name, job_group, job_rank, now_ms, {available_at}
 
 -- fragment: may_insert
 :store_database_id::text = {connected_database_id}
@@ -113,8 +148,13 @@ CASE WHEN {can_notify} THEN
     pg_notify('{CHANNEL}', concat({NOTIFY_WAKEUP}, '0 ', seq, ' ', queue))
 END IS NULL
 
+-- fragment: announce_delayed
+CASE WHEN {can_notify} THEN
+    pg_notify('{CHANNEL}', concat({NOTIFY_DELAYED}, queue))
+END IS NULL
+
 -- name: tx_push_ready
--- params: id, name, version, tracked, dedup_ms, header, body, queue, group, rank
+-- params: id, name, version, tracked, dedup_ms, header, body, key, queue, group, rank
 -- params: store_database_id, size
 WITH job AS (
     {insert_job(now_ms)}
@@ -129,7 +169,7 @@ RETURNING {wake_worker};
 
 -- name: tx_push_blocked
 -- For a job with a group. It writes what the stored function block_jobs() would.
--- params: id, name, version, tracked, dedup_ms, header, body, queue, group, rank
+-- params: id, name, version, tracked, dedup_ms, header, body, key, queue, group, rank
 -- params: store_database_id
 WITH job AS (
     {insert_job(coalesce(future_ms, now_ms))}
@@ -150,7 +190,7 @@ RETURNING {wake_worker};
 
 -- name: tx_push_delayed
 -- The job is due at :at or, if that is NULL, after :delay. It is declined if it is due already.
--- params: id, name, version, tracked, dedup_ms, header, body, queue, group, rank
+-- params: id, name, version, tracked, dedup_ms, header, body, key, queue, group, rank
 -- params: at, delay, store_database_id, size
 WITH job AS (
     {insert_job(due)}
@@ -162,9 +202,74 @@ WITH job AS (
 )
 INSERT INTO @.delayed (queue, rank, due, seq, size, has_group)
 SELECT queue, rank, available_at, seq, :size, group_name IS NOT NULL FROM job
-RETURNING CASE WHEN {can_notify} THEN
-    pg_notify('{CHANNEL}', concat({NOTIFY_DELAYED}, queue))
-END IS NULL;
+RETURNING {announce_delayed};
+
+-- ---- unique keys outside a transaction ----------------------------------------------------------
+
+-- These statements commit at once, so they leave no key locked. They save a web request the store's
+-- own connection, which handles every case that they decline.
+
+-- name: tx_unique_check
+-- At a stricter isolation level, a concurrent push of the key would cause a serialization failure.
+-- params: queue
+SELECT 1
+WHERE current_setting('transaction_isolation') = 'read committed'
+    AND NOT EXISTS (
+        SELECT FROM @.journal
+        WHERE kind = '{JOURNAL_MESSAGE}' AND id IS NOT NULL AND (queue = :queue::text) IS TRUE);
+
+-- fragment: is_plain_owner
+-- The job owns the key, and certainly is not ending. The pushed id is free.
+queue = :queue::text AND unique_key = :key::text::bytea AND state = {LIVE} AND predecessor IS NULL
+    AND cancel IS NULL AND NOT has_attachments
+    AND NOT EXISTS (SELECT FROM @.job WHERE id = :id::text)
+    AND :store_database_id::text = {connected_database_id}
+    AND {has_compatible_schema}
+
+-- name: tx_merge_keeping
+-- With synchronous standbys, a conflict must wait for them, as in the function await_standbys().
+-- params: queue, key, id, store_database_id
+SELECT id, 'conflict' AS result
+FROM @.job
+WHERE {is_plain_owner} AND current_setting('synchronous_standby_names') = '';
+
+-- name: tx_merge_replacing
+-- The usual case of debouncing: the owner is delayed, has never run, and stays delayed. The
+-- function overwrite() would then have nothing to reset. A :max_wait of NULL sets no limit.
+-- params: queue, key, id, store_database_id
+-- params: at, delay, max_wait, name, version, rank, tracked, header, body, group, size
+WITH owner AS (
+    SELECT seq, available_at, enqueued_at, {now_ms} AS now_ms
+    FROM @.job
+    WHERE {is_plain_owner}
+        AND coalesce(deliveries, failures, crashes, releases, stalls, snoozes, snoozed_since,
+            snoozed_for, suspensions, due_since) IS NULL
+        AND awaited IS NULL AND (admission = '0') IS TRUE
+        AND NOT (rescued OR has_detail OR journaled)
+    FOR NO KEY UPDATE
+), timed AS (
+    SELECT *, least(
+        coalesce(:at::bigint, now_ms + :delay::bigint), enqueued_at + :max_wait::bigint) AS due
+    FROM owner
+), old_entry AS (
+    DELETE FROM @.delayed
+    WHERE is_successor = false
+        AND due = (SELECT available_at FROM timed WHERE least(available_at, timed.due) > now_ms)
+        AND seq = (SELECT seq FROM timed)
+    RETURNING seq
+), job AS (
+    UPDATE @.job
+    SET name = :name, version = :version, rank = :rank,
+        tracked = tracked OR :tracked::text::boolean, header = :header::text::bytea,
+        body = :body::text::bytea, group_name = :group::text::bytea,
+        (available_at, deadline_base) = (SELECT due, now_ms FROM timed)
+    WHERE seq = (SELECT seq FROM old_entry)
+    RETURNING id, queue, group_name, rank, available_at, seq
+), entry AS (
+    INSERT INTO @.delayed (queue, rank, due, seq, size, has_group)
+    SELECT queue, rank, available_at, seq, :size, group_name IS NOT NULL FROM job
+)
+SELECT id, 'replaced' AS result, {announce_delayed} FROM job;
 
 -- ---- flows and signals --------------------------------------------------------------------------
 

@@ -79,6 +79,27 @@ CALL ~.jobqueue_push_simple_1(
     ?, ?, {bytes}, {bytes},       -- tracked, dedup_ms, header, body
     {is_expected_database});
 
+-- name: tx_bulk_check
+-- Leaves a capacity and a used id to the routines. As a part of the INSERT, these reads would take
+-- locks. Each %s is a list of the form ", X'00', X'01'".
+SELECT {now} AS now_ms
+FROM DUAL
+WHERE {is_expected_database}
+    AND NOT EXISTS (SELECT 1 FROM ~.jobqueue_capacity WHERE capacity > 0 AND queue IN (X''%s))
+    AND NOT EXISTS (SELECT 1 FROM ~.jobqueue_job WHERE {reads_without_locks} AND id IN (X''%s));
+
+-- name: tx_bulk_add
+-- A list of tx_bulk_add_row follows.
+INSERT INTO ~.jobqueue_job (
+    id, queue, name, version, `rank`, journaled, tracked, dedup_ms,
+    enqueued_at, deadline_base, available_at, due, state_or_worker, header, body
+) VALUES;
+
+-- name: tx_bulk_add_row
+-- The end of a row. Its other values are literals, which take the server a fifth less time. The
+-- payload stays a parameter, so that it does not appear where statements are logged.
+{bytes}, {bytes});
+
 -- fragment: call_done
 CALL ~.jobqueue_done(?, ?, ?, {bytes}, {bytes}, ?)
 

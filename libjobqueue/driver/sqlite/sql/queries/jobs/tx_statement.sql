@@ -71,6 +71,26 @@ RETURNING
         FROM jobqueue_push_result
     ) AS result;
 
+-- name: tx_push_bulk
+-- Compiling the trigger takes far longer than running it, so this statement pushes many jobs. It
+-- cannot return a result for each, and therefore declines unless all will be stored. %s is a list
+-- of tx_push_bulk_row. The casts are outside that list, where they are compiled only once.
+INSERT INTO jobqueue_push ({push_columns})
+WITH item({push_columns}) AS (VALUES %s)
+SELECT CAST(id AS TEXT), CAST(queue AS TEXT), CAST(name AS TEXT), CAST(version AS INTEGER),
+    CAST(priority AS INTEGER), CAST(delay_ms AS INTEGER), CAST(at_ms AS INTEGER), NULL,
+    CAST(header AS BLOB), CAST(body AS BLOB), 0, 0, CAST(group_name AS TEXT),
+    CAST(journaled AS INTEGER), 0, CAST(tracked AS INTEGER), CAST(dedup_ms AS INTEGER)
+FROM item
+WHERE NOT EXISTS (
+    SELECT 1 FROM item given
+    WHERE EXISTS (SELECT 1 FROM jobqueue_job job WHERE job.id = given.id)
+        OR EXISTS (SELECT 1 FROM jobqueue_queue q WHERE q.name = given.queue AND q.capacity > 0))
+RETURNING 0 AS item, NULL AS result;
+
+-- name: tx_push_bulk_row
+(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?);
+
 -- name: tx_done
 -- Completes a reserved job, or fails if the worker has lost the reservation.
 -- params: seq, nonce, keep_ms, result, history, tombstone
