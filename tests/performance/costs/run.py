@@ -38,7 +38,12 @@ WORKLOADS = {
     "single drain": 200,
     "batched drain": 2000,
     "limited drain": 50,
+    "large map push": 4,
+    "chain drain": 20,
+    "call() drain": 10,
 }
+# Flows cost the same in both languages.
+PYTHON_WORKLOADS = list(WORKLOADS)[:-2]
 MARGIN = 160  # unmeasured jobs that keep startup and shutdown out of a measurement
 PROGRAMS = {"PHP": [*PHP, HERE / "workload.php"], "Python": [sys.executable, HERE / "workload.py"]}
 # These arguments turn off or slow down the servers' background work.
@@ -144,7 +149,8 @@ def run_program(store, language, profiles):
         environment.update(LD_PRELOAD=str(OUTPUT / "preload.so"), PYTHONHASHSEED="0")
         options = "" if store == "sqlite" else "?connect_timeout=600&read_timeout=600"
         command = [*callgrind(profiles, "--instr-atstart=no"), *PROGRAMS[language], dsn + options]
-        command += map(str, [MARGIN, *WORKLOADS.values()])
+        workloads = WORKLOADS if language == "PHP" else PYTHON_WORKLOADS
+        command += map(str, [MARGIN, *(WORKLOADS[name] for name in workloads)])
         process = subprocess.Popen(command, cwd=directory, env=environment)
         marks, deadline = [], time.monotonic() + TIMEOUT_SECONDS
         try:
@@ -155,7 +161,7 @@ def run_program(store, language, profiles):
         finally:
             if process.poll() is None:
                 kill_worker(process.pid)
-        if process.wait() != 0 or len(marks) != 2 * len(WORKLOADS):
+        if process.wait() != 0 or len(marks) != 2 * len(workloads):
             sys.exit(f"costs: {language} on {store} failed or timed out after {len(marks)} marks")
         return marks
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Usage: workload.py DSN MARGIN PUSHES BULK_PUSHES SINGLE_JOBS BATCHED_JOBS LIMITED_JOBS
+"""Usage: workload.py DSN MARGIN PUSHES BULK_PUSHES SINGLE_JOBS BATCHED_JOBS LIMITED_JOBS MAPS
 
 Runs the workloads of run.py. os.getloadavg() starts or ends a measurement (see preload.c).
 """
@@ -26,7 +26,7 @@ def drain(queue, jobs, margin, prefetch):
         sys.exit(1)
 
 
-def main(dsn, margin, pushes, bulk_pushes, single_jobs, batched_jobs, limited_jobs):
+def main(dsn, margin, pushes, bulk_pushes, single_jobs, batched_jobs, limited_jobs, maps):
     queue = Queue(dsn)
     queue.push_many([("noop", PAYLOAD)] * 4 * margin)
     for i in range(-margin, pushes):
@@ -45,6 +45,13 @@ def main(dsn, margin, pushes, bulk_pushes, single_jobs, batched_jobs, limited_jo
 
     queue.limit("default", name="noop", concurrency=1)
     drain(queue, limited_jobs, margin=10, prefetch=0)
+
+    large_map = {f"sku-{i}": i for i in range(5000)}
+    for i in range(-1, maps):
+        if i == 0:
+            os.getloadavg()
+        queue.push("noop", large_map)
+    os.getloadavg()
 
 
 main(sys.argv[1], *map(int, sys.argv[2:]))
