@@ -36,7 +36,7 @@ final class Everyday extends Benchmark
         }
     }
 
-    /* The difference between a long flow and a short one excludes the worker's start. Both are pushed in one chunk. */
+    /* Subtracting a short flow from a long one removes the worker's start. Rounding removes its periodic calls. */
     private function measureLoneFlows(): void
     {
         $this->log('everyday: lone flows');
@@ -49,7 +49,7 @@ final class Everyday extends Benchmark
         };
         foreach ($this->repetitions(5) as $_) {
             foreach (['link', 'call'] as $kind) {
-                $this->record("lone_$kind", round(($trips($kind, 55) - $trips($kind, 5)) / 50, 1));
+                $this->record("lone_$kind", round(($trips($kind, 55) - $trips($kind, 5)) / 50));
             }
         }
         $proxy->close();
