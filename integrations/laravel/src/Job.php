@@ -122,7 +122,7 @@ final class Job extends Base implements JobContract
         private readonly Queue $driver,
         private readonly Native $native,
         private readonly TransactionGuard $transactions,
-        private readonly bool $inPool = false,
+        public readonly bool $inPool = false,
     ) {
         $this->container = $container;
         $this->connectionName = Payload::connectionOf($native) ?? $driver->getConnectionName();
@@ -427,6 +427,17 @@ final class Job extends Base implements JobContract
         }
         $elapsed = (hrtime(true) - $this->reservedAtNs) / 1e9;
         $this->releaseInStore($this->driver->retryAfter - $elapsed);
+    }
+
+    /**
+     * Call this when the worker has finished with the job. An exception refers to it through the arguments in its stack
+     * trace, or through Laravel's property $job, and that cycle would keep the payload in memory (rule G16).
+     *
+     * @internal
+     */
+    public function forgetExceptions(): void
+    {
+        $this->thrown = $this->timeoutError = $this->failure = null;
     }
 
     /**

@@ -139,6 +139,12 @@ final class WorkerListeners
             [Events\JobPopped::class, Events\JobProcessed::class, Events\JobAttempted::class],
             $this->transactions->rollBackAndReport(...),
         );
+        // A pool's child still needs the exceptions after this event.
+        $this->listen(Events\JobAttempted::class, static function (Events\JobAttempted $event): void {
+            if ($event->job instanceof Job && !$event->job->inPool) {
+                $event->job->forgetExceptions();
+            }
+        });
         $this->listen(Events\JobFailed::class, function (Events\JobFailed $event): void {
             if ($event->job instanceof Job || $event->job instanceof DeadJob) {
                 (new DeadJobTrimmer($this->app))->afterFailure($event);

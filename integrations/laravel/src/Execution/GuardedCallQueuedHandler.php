@@ -5,7 +5,6 @@ declare(strict_types=1);
 
 namespace JobQueue\Laravel\Execution;
 
-use Illuminate\Contracts\Bus\Dispatcher;
 use Illuminate\Contracts\Queue\Job as JobContract;
 use Illuminate\Contracts\Queue\ShouldBeUniqueUntilProcessing;
 use Illuminate\Database\Eloquent\ModelNotFoundException;
@@ -33,29 +32,33 @@ use JobQueue\Laravel\Steps\ResumedJobPipeline;
  */
 final class GuardedCallQueuedHandler extends CallQueuedHandler
 {
-    private readonly Dispatcher $bus;
+    /** @var \WeakReference<Job> The job keeps this handler, and a cycle would keep its payload in memory (rule G16). */
+    private readonly \WeakReference $job;
 
     /**
      * @param CallQueuedHandler $stock the handler that Laravel would use, whose dependencies this one shares
      * @param Job $job the queue job. Laravel passes the same object to some methods, typed only as JobContract.
      */
-    public function __construct(
-        CallQueuedHandler $stock,
-        private readonly TransactionGuard $transactions,
-        private readonly Job $job,
-    ) {
+    public function __construct(CallQueuedHandler $stock, private readonly TransactionGuard $transactions, Job $job)
+    {
         parent::__construct($stock->dispatcher, $stock->container);
-        $this->bus = $stock->dispatcher;
+        $this->job = \WeakReference::create($job);
+    }
+
+    private function job(): Job
+    {
+        /** @var Job only the job calls this handler */
+        return $this->job->get();
     }
 
     /** @param array{commandName: class-string, command: string} $data */
     protected function getCommand(array $data, mixed ...$arguments)
     {
         $command = $this->restoreCommand($data, $arguments);
-        Arguments::maskSensitive($this->job->native(), $command);
+        Arguments::maskSensitive($this->job()->native(), $command);
         // If an operator has moved the job from its chain's queue to another, the rest of the chain follows it.
         if (isset($command->chainQueue, $command->queue) && $command->chainQueue === $command->queue) {
-            $command->chainQueue = $command->queue = $this->job->getQueue();
+            $command->chainQueue = $command->queue = $this->job()->getQueue();
         }
 
         return $command;
@@ -76,7 +79,7 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
             return parent::getCommand($data, ...$arguments);
         } catch (ModelNotFoundException $e) {
             $usesSerializesModels = method_exists($data['commandName'], 'restoreModel');
-            throw_unless($usesSerializesModels && $this->job->hasStoredSteps(), $e);
+            throw_unless($usesSerializesModels && $this->job()->hasStoredSteps(), $e);
         }
 
         return self::restoreWithoutMissingModels($data);
@@ -115,8 +118,8 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
     /** Fails a job that has done a part of its work, which deleteWhenMissingModels would discard silently. */
     protected function handleModelNotFound(JobContract $job, $e, mixed ...$arguments)
     {
-        if ($this->job->hasStoredSteps()) {
-            $this->job->failWithoutUndo($e);
+        if ($this->job()->hasStoredSteps()) {
+            $this->job()->failWithoutUndo($e);
         } else {
             parent::handleModelNotFound($job, $e, ...$arguments);
         }
@@ -125,22 +128,26 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
     /** @param object $command */
     protected function dispatchThroughMiddleware(JobContract $job, $command, mixed ...$arguments)
     {
-        $locks = Job::hasSteps($command) ? new OverlapLocks($command, $this->job->getJobId()) : null;
+        $locks = Job::hasSteps($command) ? new OverlapLocks($command, $this->job()->getJobId()) : null;
         $locks?->releaseAbandoned();
 
         // After the last middleware, Laravel calls handle() through $this->dispatcher.
+        $bus = $this->dispatcher;
         // @phpstan-ignore assign.propertyType (GuardedBus forwards the other methods with __call)
-        $this->dispatcher = new GuardedBus($this->bus, $this->transactions, $this->job, $locks);
-
-        $pipeline = ResumedJobPipeline::of($this->job, $command);
-        $result = $pipeline
-            ? $pipeline->run($this->dispatchWithoutMiddleware(...))
-            : parent::dispatchThroughMiddleware($job, $command, ...$arguments);
+        $this->dispatcher = new GuardedBus($bus, $this->transactions, $this->job(), $locks);
+        try {
+            $pipeline = ResumedJobPipeline::of($this->job(), $command);
+            $result = $pipeline
+                ? $pipeline->run($this->dispatchWithoutMiddleware(...))
+                : parent::dispatchThroughMiddleware($job, $command, ...$arguments);
+        } finally {
+            $this->dispatcher = $bus; // GuardedBus refers to the job.
+        }
 
         // These throw if the job has left a transaction open or has run its undos, so that Laravel does not take it for
         // successful.
-        $this->job->checkTransactions();
-        $this->job->checkUndos();
+        $this->job()->checkTransactions();
+        $this->job()->checkUndos();
 
         return $result;
     }
@@ -151,7 +158,7 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
         $handler = $this->dispatcher->getCommandHandler($command) ?: null;
         if ($handler && in_array(InteractsWithQueue::class, class_uses_recursive($handler), true)) {
             // @phpstan-ignore method.notFound (the class uses InteractsWithQueue)
-            $handler->setJob($this->job);
+            $handler->setJob($this->job());
         }
 
         return $this->dispatcher->dispatchNow($command, $handler);
@@ -166,7 +173,7 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
         $wasReleased =
             $command instanceof ShouldBeUniqueUntilProcessing &&
             Job::hasSteps($command) &&
-            $this->job->hasStoredSteps();
+            $this->job()->hasStoredSteps();
         if (!$wasReleased) {
             parent::ensureUniqueJobLockIsReleased($command, ...$arguments);
         }
@@ -178,7 +185,7 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
      */
     protected function ensureNextJobInChainIsDispatched($command, mixed ...$arguments)
     {
-        JobArguments::$continuesHiddenChain = Payload::isHidden($this->job->payload());
+        JobArguments::$continuesHiddenChain = Payload::isHidden($this->job()->payload());
         try {
             parent::ensureNextJobInChainIsDispatched($command, ...$arguments);
         } finally {

@@ -236,6 +236,7 @@ final class PoolWorker extends Worker
             $this->interruptibleJob = null;
             $this->lastJobProcessedAt = hrtime(true) / 1e9;
             $job->abandon(); // Releases the job, unless it has been deleted, released or failed.
+            $job->forgetExceptions();
         }
 
         return $job->result;
