@@ -21,6 +21,7 @@ from .. import _core
 from .._core import Job
 from .._util.callbacks import await_result, check_result, generator_error, is_awaitable
 from .._util.reporting import class_name, log_exception, message_of
+from ..errors import Suspended
 from ..records import Event
 from .process import exit_fork
 
@@ -61,6 +62,15 @@ def _watch_for_abandoned_threads(loop: Any, runner_ref: weakref.ref[Runner]) -> 
         return future
 
     vars(loop)["run_in_executor"] = run_in_executor
+
+
+async def _await_catching(awaitable: Awaitable[Any], errors: list[BaseException]) -> Any:
+    """Keeps an exception out of the task, to which its traceback would refer (rule G16)."""
+    try:
+        return await await_result(awaitable)
+    except (Exception, Suspended, BaseExceptionGroup) as error:
+        errors.append(error)
+        return None
 
 
 class Runner:
@@ -130,11 +140,14 @@ class Runner:
         loop = self.event_loop()
         self.awaited = True
         context = contextvars.copy_context()
-        task = loop.create_task(await_result(value), context=context)
+        errors: list[BaseException] = []
+        task = loop.create_task(_await_catching(value, errors), context=context)
         self._core.set_cancel_callback(lambda: self._cancel(task))
         try:
-            return self._core.call(loop.run_until_complete, (task,))
+            outcome = self._core.call(loop.run_until_complete, (task,))
+            return (False, errors.pop()) if errors and outcome[0] else outcome
         finally:
+            outcome = False, None  # avoids a reference cycle, as in call()
             self._core.set_cancel_callback(None)
             # An exception from a signal handler can end run_until_complete() before the task has
             # finished. The task must end now, or it would continue during the next job.

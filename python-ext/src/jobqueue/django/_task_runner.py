@@ -84,6 +84,7 @@ class TaskRunner:
                 send_robust("task_finished", self.sender, result)
             finally:
                 _is_cancelled.reset(token)
+                error.__traceback__ = None  # it refers to this frame, and so to the arguments
 
     def _start(self, job: Job, payload: Any) -> tuple[Any, list[Any]]:
         """Sends task_started. Returns the RUNNING TaskResult and the positional arguments."""

@@ -72,10 +72,15 @@ def with_own_connections(function: Callable[..., Any]) -> Callable[..., Any]:
 
     async def call(*args: Any, **kwargs: Any) -> Any:
         async with ThreadSensitiveContext():
+            # In a `finally` block, asgiref would put the exception into a reference cycle.
+            errors = []
             try:
                 result = await function(*args, **kwargs)
-            finally:
-                left_open = await sync_to_async(_close_own_connections)()
+            except BaseException as error:
+                errors.append(error)
+            left_open = await sync_to_async(_close_own_connections)()
+        if errors:
+            raise errors.pop()
         if left_open:
             raise uncommitted(left_open)
         return result
