@@ -10,8 +10,10 @@ Example:
 
     send_invoice.push(Queue("sqlite:queue.db"), invoice=7)
 """
+import importlib as _importlib
+import typing as _typing
+
 from . import _client_libraries  # noqa: F401 - must precede every import of _core
-from . import console
 from . import steps  # noqa: F401 - adds the step methods to Job
 from ._arguments.converters.builder import register_type
 from ._core import Job, version as __version__
@@ -54,7 +56,22 @@ from .pools import check_pools, run_pools
 from .queue import Queue
 from .records import Event, FlowInfo, JobInfo, QuotaInfo, State, Stats, StepInfo
 from .tasks import Task, set_default, task
-from .worker import Worker
+
+if _typing.TYPE_CHECKING:
+    from . import console
+    from .worker import Worker
+else:
+    # A process that only pushes jobs does not load the worker, which needs asyncio (rule G17).
+    def __getattr__(name: str) -> object:
+        if name == "console":
+            return _importlib.import_module(".console", __name__)
+        if name == "Worker":
+            return _importlib.import_module(".worker", __name__).Worker
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+
+    def __dir__() -> list[str]:
+        return list({*globals(), *__all__})
+
 
 # The reference has this order, so the main names come first.
 __all__ = [
@@ -113,6 +130,6 @@ __all__ = [
 
 # Show the public import path in tracebacks and stored errors.
 for _name in __all__:
-    if getattr(globals()[_name], "__module__", "").startswith("jobqueue."):
+    if getattr(globals().get(_name), "__module__", "").startswith("jobqueue."):
         globals()[_name].__module__ = "jobqueue"
 del _name

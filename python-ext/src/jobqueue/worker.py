@@ -668,3 +668,6 @@ def _safe_output(output: Callable[[str], Any]) -> Callable[[str], None]:
         streams.flush_files()  # or each child forked later would repeat the buffered output
 
     return write_line
+
+
+Worker.__module__ = "jobqueue"  # as __init__.py does for the names that it imports at once

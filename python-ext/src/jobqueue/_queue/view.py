@@ -7,7 +7,6 @@ therefore runs the library in a thread, which hands each statement back to the e
 """
 from __future__ import annotations
 
-import asyncio
 import contextvars
 import itertools
 import threading
@@ -128,6 +127,8 @@ class View:
         """
         if not self._client.is_async:  # such a connection may be tied to this thread
             return function()
+        import asyncio
+
         loop = asyncio.get_running_loop()
         # The thread sends (sql, parameters, reply) for each statement, and None when it is done.
         requests: asyncio.Queue[tuple[str, Parameters, Future[Any]] | None] = asyncio.Queue()

@@ -2,7 +2,6 @@
 """Implements Queue.wait() and Queue.await_(), which wait for the result of a job."""
 from __future__ import annotations
 
-import asyncio
 import functools
 import time
 from collections.abc import Iterator
@@ -69,6 +68,8 @@ class Waiter:
 
 
 async def poll_result(queue: Queue, id: str, timeout: Seconds) -> Any:
+    import asyncio
+
     deadline = _deadline(timeout)
     started = time.monotonic()
     with suppress(TimeoutError):

@@ -21,14 +21,16 @@ Branches matter in two cases (doc/guides/asyncio.md):
 """
 from __future__ import annotations
 
-import asyncio
 import contextvars
 from collections.abc import Coroutine, Iterator
 from contextlib import contextmanager
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from .._core import Job
 from ..errors import Suspended
+
+if TYPE_CHECKING:
+    import asyncio
 
 _POLL_SECONDS = 0.01
 # An exception cannot be delayed forever, because the step to undo may come after the code that
@@ -93,6 +95,8 @@ class _TaskFactory:
         self.users = 0  # the tracked handlers that are running on this event loop
 
     def __call__(self, loop: Any, coroutine: Any, **options: Any) -> Any:
+        import asyncio
+
         parent = current_branch.get()
         if parent is None or not asyncio.iscoroutine(coroutine):
             return self._create(loop, coroutine, options)
@@ -112,6 +116,8 @@ class _TaskFactory:
         return task
 
     def _create(self, loop: Any, coroutine: Any, options: dict[str, Any]) -> Any:
+        import asyncio
+
         if self.previous is not None:
             return self.previous(loop, coroutine, **options)
         return asyncio.Task(coroutine, loop=loop, **options)
@@ -119,6 +125,8 @@ class _TaskFactory:
 
 @contextmanager
 def _task_factory_installed() -> Iterator[None]:
+    import asyncio
+
     loop = asyncio.get_running_loop()
     factory: Any = loop.get_task_factory()
     if not isinstance(factory, _TaskFactory):
@@ -192,6 +200,8 @@ class Branches:
         Suppose that a step raises inside `async with TaskGroup()`. Leaving that block would cancel
         the branch's children, one of which may be on its way to the undo.
         """
+        import asyncio
+
         if not self.is_undoing:
             return
         if branch := self._current():
@@ -206,6 +216,8 @@ class Branches:
 
         The caller then raises `error`.
         """
+        import asyncio
+
         # Exceptions of deeper branches are raised first. At the same depth, a failure goes first,
         # because the handler may catch it and continue to the undo. Suspended, which is not an
         # Exception, would only end the run.
@@ -226,6 +238,8 @@ class Branches:
         It measures idle time by counting its calls. A clock would also count the time during which
         a busy branch blocks the event loop.
         """
+        import asyncio
+
         self._timer = None
         self._idle_seconds = 0 if self._running_steps else self._idle_seconds + _POLL_SECONDS
         for released in self._due(job):

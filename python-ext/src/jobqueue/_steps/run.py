@@ -2,20 +2,22 @@
 """The state that steps share during one run of a job's handler."""
 from __future__ import annotations
 
-import asyncio
 import functools
 import inspect
 import itertools
 import os
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from contextlib import asynccontextmanager, contextmanager, suppress
-from typing import Any, TypeVar, cast
+from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from .._core import Job
 from .._util.call_thread import CallThread
 from .._util.callbacks import await_result, is_awaitable
 from ..errors import JobUndone, StepFailed, Suspended, UndoFailed
 from .branches import Branches
+
+if TYPE_CHECKING:
+    import asyncio
 
 R = TypeVar("R")
 
@@ -118,6 +120,8 @@ async def concurrent_step(job: Job) -> AsyncIterator[Run]:
 @contextmanager
 def counted_as_running(job: Job) -> Iterator[None]:
     """Makes let_running_steps_finish() wait for the end of this block."""
+    import asyncio
+
     running, finished = Run.of(job).running, asyncio.get_running_loop().create_future()
     running.add(finished)
     try:
@@ -147,6 +151,8 @@ def has_running_steps(job: Job) -> bool:
 
 
 async def let_running_steps_finish(job: Job) -> None:
+    import asyncio
+
     while running := Run.of(job).running:
         await asyncio.wait(running)
 

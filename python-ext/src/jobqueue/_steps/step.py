@@ -11,7 +11,6 @@ which sync code calls directly and async code runs in a thread.
 """
 from __future__ import annotations
 
-import asyncio
 import contextvars
 import functools
 import inspect
@@ -239,11 +238,16 @@ def execute(step: Step[Any], begun: Outcome) -> Outcome:
         store = step._prepare_done(result)
     except Exception as error:
         store = _prepare_failure(step._job, step.name, begun, step._options, error)
-    return store()
+    try:
+        return store()
+    finally:
+        del store  # avoids a reference cycle through the error's traceback
 
 
 async def aexecute(step: Step[Any], begun: Outcome) -> Outcome:
     """execute() for asyncio. It also applies the step's timeout."""
+    import asyncio
+
     if begun.state not in ("running", "undo"):
         return begun
     timeout = asyncio.timeout(None if debugger.disables_timeouts else step._timeout)
@@ -259,8 +263,11 @@ async def aexecute(step: Step[Any], begun: Outcome) -> Outcome:
         store = _prepare_failure(
             step._job, step.name, begun, step._options, error, timeout.expired()
         )
-    # The function has had its effects, so a cancellation must not drop the outcome.
-    return cast(Outcome, await asyncio.shield(Run.of(step._job).in_thread(store)))
+    try:
+        # The function has had its effects, so a cancellation must not drop the outcome.
+        return cast(Outcome, await asyncio.shield(Run.of(step._job).in_thread(store)))
+    finally:
+        del store  # avoids a reference cycle, as in execute()
 
 
 def in_seconds(duration: Any) -> Any:

@@ -5,15 +5,16 @@ The calls have their own thread, so that a slow store cannot fill the loop's def
 """
 from __future__ import annotations
 
-import asyncio
 import contextvars
 import functools
 import time
 from collections.abc import Callable
-from concurrent.futures import Future, ThreadPoolExecutor
-from typing import TypeVar
+from typing import TYPE_CHECKING, TypeVar
 
 from ..errors import OutcomeUnknown, StoreError
+
+if TYPE_CHECKING:
+    from concurrent.futures import Future
 
 R = TypeVar("R")
 
@@ -36,6 +37,8 @@ class CallThread:
     """
 
     def __init__(self, name: str) -> None:
+        from concurrent.futures import ThreadPoolExecutor
+
         self._executor = ThreadPoolExecutor(1, name)
         self._failures = 0  # consecutive calls that found the store unavailable
         self._failed_at = 0.0  # the monotonic time of the last one
@@ -53,6 +56,8 @@ class CallThread:
         runs to its end, and `undo` then receives its result, for example to release a job that it
         has reserved. With uses_store=False, the call is made even during an outage.
         """
+        import asyncio
+
         context = contextvars.copy_context()
         submitted_at = time.monotonic()
 
@@ -66,6 +71,8 @@ class CallThread:
             if not future.cancel() and undo is not None:
                 future.add_done_callback(functools.partial(self._schedule_undo, undo))
             raise
+        finally:
+            del future  # avoids a reference cycle through an exception's traceback
 
     def close(self) -> None:
         """Ends the thread after the calls that are waiting."""

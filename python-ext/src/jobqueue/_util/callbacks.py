@@ -7,7 +7,6 @@ so the result of every call is checked as well.
 """
 from __future__ import annotations
 
-import asyncio
 import inspect
 from collections.abc import Awaitable, Callable
 from contextlib import AsyncContextDecorator, ContextDecorator
@@ -15,6 +14,7 @@ from types import AsyncGeneratorType, GeneratorType
 from typing import Any
 
 from .. import _core
+from .loaded import loaded
 
 # The last two are the wrappers that @contextmanager and @asynccontextmanager return.
 _GENERATORS = (GeneratorType, AsyncGeneratorType, ContextDecorator, AsyncContextDecorator)
@@ -32,8 +32,11 @@ def is_awaitable(value: Any) -> bool:
 
 
 def is_loop_running() -> bool:
+    get_running_loop = loaded("asyncio", "get_running_loop")
+    if get_running_loop is None:
+        return False
     try:
-        asyncio.get_running_loop()
+        get_running_loop()
     except RuntimeError:
         return False
     return True

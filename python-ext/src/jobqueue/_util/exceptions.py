@@ -2,7 +2,6 @@
 """Classifies exceptions for the C library, which decides what they mean for a job."""
 from __future__ import annotations
 
-import asyncio
 from typing import NamedTuple
 
 from .. import _core, errors
@@ -80,6 +79,8 @@ def _contains(error: BaseException, cls: type[BaseException]) -> bool:
 
 def _is_caused_by_timeout(error: BaseException) -> bool:
     """Searches the whole chain, because a library may wrap the timeout in its own exception."""
+    import asyncio
+
     timeouts = errors.JobTimeout, asyncio.CancelledError
     return any(isinstance(each, timeouts) for each in exception_chain(error))
 
