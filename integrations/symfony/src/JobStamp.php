@@ -96,4 +96,14 @@ final class JobStamp implements NonSendableStampInterface
         public readonly ?Job $job = null,
         public readonly bool $dead = false,
     ) {}
+
+    /**
+     * @internal Call this when the job is settled. Messenger's exception refers to the envelope, and so to this stamp.
+     *     That cycle would keep the message in memory (rule G16).
+     */
+    public function forgetErrors(): void
+    {
+        $this->deadJobError = $this->attemptError = $this->previousAttemptError = null;
+        $this->explicitFailure = $this->throttledInStep = null;
+    }
 }

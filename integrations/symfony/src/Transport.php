@@ -372,6 +372,7 @@ final class Transport implements
             }
             $stamp->settled = true;
         }
+        $stamp->forgetErrors();
     }
 
     /** Unwraps Messenger's exception to the handler's own, which has the useful class and stack trace. */

@@ -100,9 +100,10 @@ final class FailureView implements
     public function reject(Envelope $envelope, mixed ...$arguments): void
     {
         $stamp = Transport::stampOf($envelope);
+        $hasFailedAgain = $stamp->deadJobError !== null;
         $stamp->transport->ack($envelope);
         // A message that has failed again is kept, and must not be offered for another retry by the same command.
-        if ($stamp->deadJobError) {
+        if ($hasFailedAgain) {
             $this->visit($stamp);
         }
     }

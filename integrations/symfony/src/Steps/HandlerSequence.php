@@ -73,8 +73,10 @@ final class HandlerSequence
     {
         $this->stamp->takesOneHandler = true;
         try {
+            // The closure is static because it appears in the stack traces of $this->errors, which would be a cycle.
             // With an empty stack, handle_message returns here instead of calling the next middleware.
-            $handle = fn() => $this->handleMessage->handle($envelope, new StackMiddleware());
+            $handleMessage = $this->handleMessage;
+            $handle = static fn() => $handleMessage->handle($envelope, new StackMiddleware());
             $envelope = JobInternals::untilSuspended($this->job, $handle) ?? $envelope; // null if suspended
         } catch (HandlerFailedException $e) {
             $envelope = $e->getEnvelope();
