@@ -11,6 +11,10 @@ use Illuminate\Console\Events\CommandStarting;
 use Illuminate\Contracts\Console\Kernel;
 use Illuminate\Contracts\Debug\ExceptionHandler;
 use Illuminate\Database\Console\WipeCommand as StockWipeCommand;
+use Illuminate\Database\Events\MigrationsEnded;
+use Illuminate\Database\Events\MigrationsStarted;
+use Illuminate\Database\Events\NoPendingMigrations;
+use Illuminate\Database\Events\SchemaDumped;
 use Illuminate\Foundation\Application;
 use Illuminate\Foundation\Http\Events\RequestHandled;
 use Illuminate\Queue\Console\RetryCommand as StockRetryCommand;
@@ -54,20 +58,31 @@ final class ServiceProvider extends Base
     /** The commands that run workers. `jobqueue` stands for `jobqueue work`, as Telescope compares only one word. */
     private const WORKER_COMMANDS = ['jobqueue', 'jobqueue:start', 'jobqueue:work'];
 
+    /** Kept here because Octane would create one for each request, and keep the listeners of them all. */
+    private ?DispatchBuffer $buffer = null;
+
     public function register(mixed ...$arguments): void
     {
-        $this->app->singleton(Store::class);
-        $this->app->singleton(Fallback::class);
-        $this->app->singleton(Horizon::class);
-        $this->app->singleton(JobLog::class);
-        $this->app->singleton(SharedDatabase::class);
-        $this->app->singleton(DispatchBuffer::class);
-        $this->app->booting(function (): void {
+        // Every request builds some services. Autowiring those would cost more than all the rest (rule G17).
+        $app = $this->app;
+        $transactions = $app->instance(TransactionGuard::class, new TransactionGuard($app));
+        $workers = $app->instance(WorkerListeners::class, new WorkerListeners($app, $transactions));
+        $app->singleton(Store::class, static fn() => new Store($app));
+        $app->singleton(Fallback::class);
+        $app->singleton(Horizon::class);
+        $app->singleton(JobLog::class);
+        $app->singleton(
+            SharedDatabase::class,
+            static fn() => new SharedDatabase($app, $app->make(Store::class), $workers),
+        );
+        $app->singleton(
+            DispatchBuffer::class,
+            fn() => $this->buffer ??= new DispatchBuffer($app, $app->make(SharedDatabase::class)),
+        );
+        $app->booting(function (): void {
             $this->app->make(SharedDatabase::class)->listen();
-            // Octane would create one for each request, and keep the listeners of them all.
-            $this->app->make(DispatchBuffer::class);
-            $this->app->make(SchemaCommands::class)->listen();
-            $this->app->make(Settings::class)->registerConnection();
+            $this->listenToMigrations();
+            (new Settings($this->app))->registerConnection();
             // The keys are passed directly. Exporting JOBQUEUE_KEYS for the extension would override .env, so the next
             // config:cache would miss new keys.
             /** @var string|null $keys */
@@ -79,7 +94,7 @@ final class ServiceProvider extends Base
 
         $this->registerDriver();
         $this->extendStockServices();
-        $this->listenToWorkers();
+        $this->listenToWorkers($workers);
         if ($this->app->runningInConsole()) {
             $this->identifyAsQueueWork();
         }
@@ -131,11 +146,18 @@ final class ServiceProvider extends Base
         );
     }
 
-    private function listenToWorkers(): void
+    /** A web request may run migrations too. */
+    private function listenToMigrations(): void
     {
-        $this->app->singleton(TransactionGuard::class);
-        $this->app->singleton(WorkerListeners::class);
-        $this->app->make(WorkerListeners::class)->register();
+        $events = $this->app->make('events');
+        $events->listen([MigrationsStarted::class, MigrationsEnded::class], [SchemaCommands::class, 'emptyAfterReset']);
+        $events->listen([MigrationsStarted::class, NoPendingMigrations::class], [SchemaCommands::class, 'migrate']);
+        $events->listen(SchemaDumped::class, [SchemaCommands::class, 'makeDumpPortable']);
+    }
+
+    private function listenToWorkers(WorkerListeners $listeners): void
+    {
+        $listeners->register();
 
         // A job with steps throws these as the result of an earlier exception, which has been reported.
         $this->callAfterResolving(ExceptionHandler::class, static function (object $handler): void {
@@ -148,10 +170,11 @@ final class ServiceProvider extends Base
 
     public function boot(): void
     {
+        $events = $this->app->make('events');
         (new ControlForwarder($this->app))->listen();
 
         // A job that fails on "redis-old" is recorded under "redis", which exists with and without this package.
-        $this->app->make('events')->listen(function (JobFailed $event): void {
+        $events->listen(JobFailed::class, function (JobFailed $event): void {
             foreach ($this->app->make(Settings::class)->replaced() as $name) {
                 if ($event->connectionName === $name . Settings::OLD) {
                     $event->connectionName = $name;
@@ -172,15 +195,15 @@ final class ServiceProvider extends Base
             );
         }
         $this->addDashboardRoute();
-        $this->app->make('events')->listen(RequestHandled::class, static function (RequestHandled $event): void {
-            if ($event->request->routeIs('jobqueue')) {
+        $events->listen(RequestHandled::class, static function (RequestHandled $event): void {
+            if ($event->request->route()?->getName() === 'jobqueue') {
                 DashboardController::restorePolicy($event);
             }
         });
 
         if ($this->app->runningInConsole()) {
             $this->commands([InstallCommand::class, StartCommand::class, WorkCommand::class, ConsoleCommand::class]);
-            $this->app->make('events')->listen(CommandStarting::class, ConsoleCommand::replaceHelp(...));
+            $events->listen(CommandStarting::class, ConsoleCommand::replaceHelp(...));
         }
     }
 

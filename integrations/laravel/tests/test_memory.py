@@ -31,7 +31,7 @@ WITH_STEPS = ["runSteps", "failStep", "undoSteps", "callChild"]
 
 
 def growth(app, dispatch):
-    """Returns by how many payloads the worker's memory grows in the second half of its jobs."""
+    """Returns by how many payloads the worker's memory grows over its last three runs."""
     app.php(
         "use Fixtures\\{LargeJob, LargeJobWithSteps, UniqueLargeJob};"
         "use Illuminate\\Queue\\Middleware\\WithoutOverlapping;"
@@ -41,7 +41,6 @@ def growth(app, dispatch):
     app.work()
     sizes = app.notes()
     assert len(sizes) >= JOBS
-    print([round((s - sizes[0]) / PAYLOAD_BYTES, 1) for s in sizes])
     return (sizes[-1] - sizes[-4]) / PAYLOAD_BYTES
 
 

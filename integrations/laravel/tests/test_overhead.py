@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: MIT
-"""What the integration adds to Laravel's work for each job. Times are measured by ./dev bench."""
+"""What the integration adds to Laravel's work for each job and request. ./dev bench measures times."""
+from pathlib import Path
+
+import pytest
 from application import POOL, STOCK
 
 COUNT_RESOLUTIONS = r"""
@@ -46,3 +49,32 @@ def test_the_worker_of_another_driver_only_looks_for_undos(make_app):
         app.on_boot(RECORD_OUR_LISTENERS)
         app.work()
         assert app.notes() == ["a 1", "JobProcessed"]
+
+
+@pytest.mark.smoke
+def test_a_request_that_dispatches_nothing_loads_only_the_listeners(pool):
+    """Rule G17."""
+    pool.configure({"jobqueue": {"replaces": ["database"]}})
+    request = Path(__file__).with_name("fixtures") / "request.php"
+    pool.start_php(request, name="request").output()
+    status, classes, comparisons = pool.notes()
+    assert status == 200
+    assert set(classes) == {
+        "ControlForwarder",
+        "ServiceProvider",
+        "Settings",
+        "SharedDatabase",
+        "Store",
+        "TransactionGuard",
+        "WorkerListeners",
+    }
+    assert set(comparisons) == {"table"}, "only unknown settings are checked for misspellings"
+
+
+def test_the_requests_of_an_octane_worker_share_one_dispatch_buffer(pool):
+    """Octane gives each request a clone of the application. Each buffer would add its listeners."""
+    pool.php(
+        """$bufferOfRequest = fn () => (clone app())->make(JobQueue\\Laravel\\Database\\DispatchBuffer::class);
+        record($bufferOfRequest() === $bufferOfRequest());"""
+    )
+    assert pool.notes() == [True]

@@ -132,7 +132,8 @@ final class Settings
      */
     public function registerConnection(): void
     {
-        $file = $this->app->make('config')->get('jobqueue');
+        $config = $this->app->make('config');
+        $file = $config->get('jobqueue');
         if (!is_array($file)) {
             return;
         }
@@ -142,29 +143,31 @@ final class Settings
                 $fromFile[$key] = Str::trim($fromFile[$key]); // A secret from a file often ends in a newline.
             }
         }
-        if (blank($fromFile['store'] ?? null)) {
-            $fromFile['store'] = $this->storeOfMainConnection();
-        }
         $existing = self::connections($this->app);
+        $replaced = self::replacedAmong($existing, $file['replaces'] ?? null);
+        if (blank($fromFile['store'] ?? null)) {
+            $default = self::defaultConnection($this->app);
+            $fromFile['store'] = self::storeOf($existing, $replaced ? self::mainAmong($replaced, $default) : $default);
+        }
         $ownConnection = $fromFile + self::foreignSettings($existing[self::CONNECTION] ?? []);
 
         $connections = [self::CONNECTION => $ownConnection] + $existing;
-        foreach ($this->replaced() as $name) {
+        foreach ($replaced as $name) {
             // In a cached configuration, NAME is already switched and NAME-old has the original.
             $connections[$name . self::OLD] ??= $connections[$name];
             $connections[$name] = self::settingsToKeep($connections[$name]) + $fromFile;
         }
-        $this->app->make('config')->set('queue.connections', $connections);
+        $config->set('queue.connections', $connections);
     }
 
     /**
      * Where the replaced connection kept its jobs in this environment, as a value of `store`. If none is replaced, the
      * default connection counts, so that the waiting jobs are still found after going back.
+     *
+     * @param array<string, ConnectionConfig> $connections
      */
-    private function storeOfMainConnection(): string
+    private static function storeOf(#[\SensitiveParameter] array $connections, string $name): string
     {
-        $connections = self::connections($this->app);
-        $name = $this->replaced() ? $this->mainConnection() : self::defaultConnection($this->app);
         $original = $connections[$name . self::OLD] ?? ($connections[$name] ?? []);
         $driver = $original['driver'] ?? null;
         if (!in_array($driver, self::DRIVERS_WITH_STORE, true)) {
@@ -186,21 +189,31 @@ final class Settings
     /** @return list<string> the existing connections that `replaces` names */
     public function replaced(): array
     {
-        $others = array_keys(Arr::except(self::connections($this->app), self::CONNECTION));
+        return self::replacedAmong(self::connections($this->app), $this->app->make('config')->get('jobqueue.replaces'));
+    }
 
-        return array_values(
-            array_filter(
-                (array) $this->app->make('config')->get('jobqueue.replaces'),
-                fn($name) => in_array($name, $others, true),
-            ),
-        );
+    /**
+     * @param array<string, ConnectionConfig> $connections
+     * @return list<string>
+     */
+    private static function replacedAmong(#[\SensitiveParameter] array $connections, mixed $replaces): array
+    {
+        $isOther = static fn($name) => is_string($name) && $name !== self::CONNECTION && isset($connections[$name]);
+
+        /** @var list<string> */
+        return array_values(array_filter((array) $replaces, $isOther));
     }
 
     /** The name under which the application uses the file's store, and which its workers' events should have. */
     public function mainConnection(): string
     {
-        $names = [...$this->replaced(), self::CONNECTION];
-        $default = self::defaultConnection($this->app);
+        return self::mainAmong($this->replaced(), self::defaultConnection($this->app));
+    }
+
+    /** @param list<string> $replaced */
+    private static function mainAmong(array $replaced, string $default): string
+    {
+        $names = [...$replaced, self::CONNECTION];
 
         return in_array($default, $names, true) ? $default : $names[0];
     }
@@ -366,14 +379,19 @@ final class Settings
      */
     private static function foreignSettings(#[\SensitiveParameter] array $config): array
     {
-        $ours = collect(self::CONNECTION_KEYS + self::APPLICATION_KEYS)
-            ->keys()
-            ->push('connection', 'dns');
-        $resemblesOurs = fn(int|string $key) => $ours->contains(
-            fn($our) => levenshtein(strtolower((string) $key), $our) <= 1,
-        );
+        $ours = self::CONNECTION_KEYS + self::APPLICATION_KEYS + ['connection' => true, 'dns' => true];
+        // This runs in every request, so only unknown keys are compared letter by letter.
+        $foreign = array_diff_key($config, $ours);
+        foreach (array_keys($foreign) as $key) {
+            $name = strtolower((string) $key);
+            foreach (array_keys($ours) as $our) {
+                if (abs(strlen($name) - strlen($our)) <= 1 && levenshtein($name, $our) <= 1) {
+                    unset($foreign[$key]);
+                }
+            }
+        }
 
-        return Arr::where($config, fn($value, $key) => !$resemblesOurs($key));
+        return $foreign;
     }
 
     /** @param array<string, string> $types what each key accepts besides null. env() returns numbers as strings. */

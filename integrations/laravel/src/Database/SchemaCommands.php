@@ -39,14 +39,6 @@ final class SchemaCommands
 
     public function __construct(private readonly Application $app, private readonly Store $store) {}
 
-    public function listen(): void
-    {
-        $events = $this->app->make('events');
-        $events->listen([Events\MigrationsStarted::class, Events\MigrationsEnded::class], $this->emptyAfterReset(...));
-        $events->listen([Events\MigrationsStarted::class, Events\NoPendingMigrations::class], $this->migrate(...));
-        $events->listen(Events\SchemaDumped::class, $this->makeDumpPortable(...));
-    }
-
     /** Empties the stores of a database, so that old jobs do not act on new rows with the same ids. */
     public function emptyStores(Connection $db): void
     {
@@ -95,7 +87,7 @@ final class SchemaCommands
     }
 
     /** Deletes the jobs if the database has been reset, which shows in an empty list of applied migrations. */
-    private function emptyAfterReset(Events\MigrationsEvent $event): void
+    public function emptyAfterReset(Events\MigrationsEvent $event): void
     {
         // In production, an empty list more likely means that the tables were made without migrations.
         if (!empty($event->options['pretend']) || $this->app->isProduction()) {
@@ -121,7 +113,7 @@ final class SchemaCommands
      * and MySQL cannot use tables that are newer than the transaction. If a dispatch would fail, this throws before the
      * application's migrations have changed anything. An outage of Redis only causes a warning.
      */
-    private function migrate(Events\MigrationsStarted|Events\NoPendingMigrations $event): void
+    public function migrate(Events\MigrationsStarted|Events\NoPendingMigrations $event): void
     {
         if ($event->method !== 'up' || !empty($event->options['pretend'])) {
             return;
@@ -196,7 +188,7 @@ final class SchemaCommands
      * Only an administrator can load a MySQL dump that names another user as a definer or, with binary logging, that
      * creates a function. Laravel dumps with --routines, so this removes ours, which migrate() creates again.
      */
-    private function makeDumpPortable(Events\SchemaDumped $event): void
+    public function makeDumpPortable(Events\SchemaDumped $event): void
     {
         if ($event->connection instanceof MySqlConnection) {
             $dump = $this->app->make('files')->get($event->path);

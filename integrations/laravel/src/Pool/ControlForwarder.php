@@ -49,7 +49,7 @@ final class ControlForwarder
             }
         });
 
-        $events->listen(function (CommandFinished $event): void {
+        $events->listen(CommandFinished::class, function (CommandFinished $event): void {
             // @phpstan-ignore nullCoalesce.property (older versions of Laravel lack it)
             if ($event->command === 'queue:restart' && (Worker::$restartable ?? true)) {
                 rescue(fn() => collect(Queue::all($this->app))->each(self::restartPools(...)));
