@@ -77,7 +77,7 @@ final class ServiceProvider extends Base
         );
         $app->singleton(
             DispatchBuffer::class,
-            fn() => $this->buffer ??= new DispatchBuffer($app, $app->make(SharedDatabase::class)),
+            fn() => ($this->buffer ??= new DispatchBuffer($app, $app->make(SharedDatabase::class))),
         );
         $app->booting(function (): void {
             $this->app->make(SharedDatabase::class)->listen();
