@@ -139,21 +139,28 @@ static void push_each(jobq__view_op *op, jobq_push *items, size_t n)
 /* SQLite allows 32,766 parameters in a statement, and old MySQL servers 4 MB in a packet. */
 enum { BULK_ITEMS = 1000, BULK_BYTES = 1 << 20 };
 
-static bool can_push_in_bulk(const jobq_tx_dialect *sql, const jobq_push *item)
+/* Whether the push only adds a message to the journal. SQLite applies a deferred push at once. */
+static bool is_message(const jobq_tx_dialect *sql, const jobq_push *item)
 {
-    /* SQLite applies a deferred push at once. */
-    return !item->unique.p && (!item->group.p || sql->takes_groups) &&
-           (!item->deferred.p || sql->has_single_writer);
+    return item->deferred.p && !sql->has_single_writer;
 }
 
-/* Returns how many of the leading items one bulk statement can take. */
+static bool can_push_in_bulk(const jobq_tx_dialect *sql, const jobq_push *item)
+{
+    return is_message(sql, item) || (!item->unique.p && (!item->group.p || sql->takes_groups));
+}
+
+/* Returns how many of the leading items one bulk statement should take. A few that other kinds of
+ * jobs follow are left to a server's general statement, which takes them all in one round trip. */
 static size_t count_bulk(const jobq_tx_dialect *sql, const jobq_push *items, size_t n)
 {
+    enum { FEW = 20 };
     size_t count = 0;
 
     for (size_t bytes = 0; count < n && count < BULK_ITEMS && bytes < BULK_BYTES; count++) {
-        if (!can_push_in_bulk(sql, &items[count]))
-            break;
+        if (!can_push_in_bulk(sql, &items[count]) ||
+            is_message(sql, &items[count]) != is_message(sql, items))
+            return count < FEW && !sql->has_single_writer ? 0 : count;
         bytes += items[count].header.n + items[count].body.n;
     }
     return count;

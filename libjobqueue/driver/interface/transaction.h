@@ -114,8 +114,8 @@ typedef struct {
 } jobq_fenced_params;
 
 /* The statements that push. All but the first are cheaper for some jobs, need `database`, and may
- * decline for any reason: they then store nothing and return no row. None of those takes a deferred
- * push, except for an idempotent one on SQLite. */
+ * decline for any reason: they then store nothing and return no row. Only the bulk kinds take
+ * deferred pushes. On a server, those may have unique keys, and then all pushes are deferred. */
 typedef enum {
     /* Pushes any job. Returns an id and a result, such as "stored". */
     JOBQ_TX_GENERAL,

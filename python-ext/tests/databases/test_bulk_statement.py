@@ -119,11 +119,40 @@ def test_stores_the_same_job_as_the_general_statement(db, queue, schema, options
 
 @on_databases
 def test_keeps_the_order_of_jobs_that_need_different_statements(db, queue):
-    kinds = [{}, {}, {}, {"unique": "k", "queue": "other"}, {}, {"group": "g", "queue": "other"}]
-    jobs = [("a", i, kinds[i % len(kinds)]) for i in range(120)]
+    kinds = [{}] * 70 + [{"unique": "k", "queue": "other"}, {}, {"group": "g", "queue": "other"}]
+    jobs = [("a", i, kinds[i % len(kinds)]) for i in range(250)]
     queue.using(db.connection).push_many(jobs)
     db.connection.commit()
     assert drain(queue) == [i for _, i, options in jobs if not options]
+
+
+@on_servers
+def test_alternating_kinds_of_jobs_share_statements(db, queue, statements):
+    queue.using(db.connection).push_many(
+        ("a", i, {"unique": f"k{i}"} if i % 4 < 2 else {}) for i in range(200)
+    )
+    assert len(statements) < 5
+
+
+@on_servers
+def test_defers_unique_jobs_in_bulk_and_in_order(db, queue, statements):
+    """Rule B6."""
+    jobs = [("a", i, {"unique": f"k{i % 3}", "on_duplicate": "replace"}) for i in range(400)]
+    queue.using(db.connection).push_many(jobs + with_ids("a", "b", idempotent=True, delay=60))
+    assert sum("jobqueue_journal" in sql for sql in statements) == 1 and len(statements) < 5
+    db.connection.commit()
+    assert queue.stats("default").delayed == 2
+    assert sorted(drain(queue)) == [397, 398, 399]
+
+
+@on_databases
+def test_an_idempotent_push_with_a_used_id_stores_nothing(db, queue):
+    """Rule B5."""
+    queue.push("a", "old", id="taken")
+    for ids in ["a", "b"], ["b", "taken", "c"], ["d", "d"]:
+        assert queue.using(db.connection).push_many(with_ids(*ids, idempotent=True)) == ids
+    db.connection.commit()
+    assert sorted(drain(queue)) == ["a", "b", "c", "d", "old"]
 
 
 @on_databases

@@ -149,7 +149,8 @@ static int build_bulk_check(const mysql_store *store, jobq_tx_params *params)
     const char *text;
     int rc;
 
-    for (size_t i = 0; i < params->push_count; i++) {
+    /* A deferred push is stored whatever the capacity and its id are. */
+    for (size_t i = 0; i < params->push_count && !items->deferred.p; i++) {
         if (i == 0 || !jobq__slice_equal(items[i].queue, items[i - 1].queue))
             add_literal(&queues, ",", items[i].queue);
         if (!items[i].fresh_id)
@@ -172,6 +173,10 @@ static void add_bulk_row(jobq__buf *sql, const jobq_push *item, long long now_ms
 
     add_literal(sql, "(", item->id);
     add_literal(sql, ",", item->queue);
+    if (item->deferred.p) {
+        jobq__buf_addf(sql, ",%lld," SQL_TX_BULK_DEFER_ROW, now_ms);
+        return;
+    }
     add_literal(sql, ",", item->name);
     jobq__buf_addf(sql, ",%d,%d,%d,%d,%lld,%lld,%lld,", (int)item->version,
                    jobq__sql_rank(item->priority), item->journaled, item->tracked,
@@ -185,19 +190,23 @@ static void add_bulk_row(jobq__buf *sql, const jobq_push *item, long long now_ms
 
 static int build_bulk_push(const mysql_store *store, jobq_tx_params *params)
 {
-    const size_t count = 2 * params->push_count;
-    jobq_param *values = jobq_batch_alloc(params->out, count * sizeof(*values));
+    jobq_param *values = jobq_batch_alloc(params->out, 2 * params->push_count * sizeof(*values));
     jobq__buf sql = {0};
+    size_t count = 0;
     const char *text;
     int rc;
 
     if (!values)
         return jobq__error_nomem();
+    jobq__buf_adds(&sql, params->push->deferred.p ? SQL_TX_BULK_DEFER : SQL_TX_BULK_ADD);
     for (size_t i = 0; i < params->push_count; i++) {
-        jobq__buf_adds(&sql, i == 0 ? SQL_TX_BULK_ADD " " : ",");
-        add_bulk_row(&sql, &params->push[i], params->now_ms);
-        values[2 * i] = jobq__sql_blob(params->push[i].header);
-        values[2 * i + 1] = jobq__sql_blob(params->push[i].body);
+        const jobq_push *item = &params->push[i];
+
+        jobq__buf_addc(&sql, i == 0 ? ' ' : ',');
+        add_bulk_row(&sql, item, params->now_ms);
+        if (!item->deferred.p)
+            values[count++] = jobq__sql_blob(item->header);
+        values[count++] = jobq__sql_blob(item->deferred.p ? item->deferred : item->body);
     }
     text = jobq__buf_text(&sql);
     rc = sql.failed ? jobq__error_nomem() : build_statement(store, params, text, values, count);

@@ -118,7 +118,7 @@ static int build_merge(pgsql_store *store, jobq_tx_params *params)
                            JOBQ_ARRAY_LENGTH(values));
 }
 
-/* Adds an element to one of the lists of tx_push_bulk. */
+/* Adds an element to one of the lists of a bulk statement. */
 static void add_line(jobq__buf *list, jobq_param value, bool is_first)
 {
     if (!is_first)
@@ -133,41 +133,53 @@ static void add_line(jobq__buf *list, jobq_param value, bool is_first)
     }
 }
 
+/* The fourth parameter of both bulk statements is the database's id. The others are lists. */
+enum { BULK_DATABASE_ID = 3, BULK_DEFERRED_VALUES = 4, BULK_VALUES = 13 };
+
+static void add_to_lists(jobq__buf *lists, const jobq_push *item, bool is_first)
+{
+    /* The creator of a flow has checked the capacity for all of its jobs. */
+    const int flags = (item->journaled ? PG_ITEM_JOURNALED | PG_ITEM_IGNORES_CAPACITY : 0) |
+                      (item->tracked ? PG_ITEM_TRACKED : 0);
+    const jobq_param deferred[BULK_VALUES] = {
+        jobq__sql_string(item->queue), jobq__sql_string(item->id), jobq__sql_blob(item->deferred)};
+    const jobq_param direct[BULK_VALUES] = {
+        jobq__sql_string(item->queue),    jobq__sql_integer(item->delay_ms),
+        positive_or_null(item->at_ms),    [BULK_DATABASE_ID] = {.type = JOBQ_PARAM_NULL},
+        jobq__sql_string(item->id),       jobq__sql_string(item->name),
+        jobq__sql_integer(item->version), jobq__sql_integer(jobq__sql_rank(item->priority)),
+        jobq__sql_blob(item->header),     jobq__sql_blob(item->body),
+        jobq__sql_blob(item->group),      jobq__sql_integer(flags),
+        positive_or_null(item->dedup_ms),
+    };
+
+    for (size_t i = 0; i < BULK_VALUES; i++)
+        add_line(&lists[i], item->deferred.p ? deferred[i] : direct[i], is_first);
+}
+
 static int build_bulk_push(pgsql_store *store, jobq_tx_params *params)
 {
-    enum { DATABASE_ID = 3, VALUE_COUNT = 13 };
-    jobq__buf lists[VALUE_COUNT] = {0};
-    jobq_param values[VALUE_COUNT];
+    jobq__buf lists[BULK_VALUES] = {0};
+    jobq_param values[BULK_VALUES];
     bool failed = false;
     int rc;
 
-    for (size_t i = 0; i < params->push_count; i++) {
-        const jobq_push *item = &params->push[i];
-        /* The creator of a flow has checked the capacity for all of its jobs. */
-        const int flags = (item->journaled ? PG_ITEM_JOURNALED | PG_ITEM_IGNORES_CAPACITY : 0) |
-                          (item->tracked ? PG_ITEM_TRACKED : 0);
-        const jobq_param row[VALUE_COUNT] = {
-            jobq__sql_string(item->queue),    jobq__sql_integer(item->delay_ms),
-            positive_or_null(item->at_ms),    [DATABASE_ID] = {.type = JOBQ_PARAM_NULL},
-            jobq__sql_string(item->id),       jobq__sql_string(item->name),
-            jobq__sql_integer(item->version), jobq__sql_integer(jobq__sql_rank(item->priority)),
-            jobq__sql_blob(item->header),     jobq__sql_blob(item->body),
-            jobq__sql_blob(item->group),      jobq__sql_integer(flags),
-            positive_or_null(item->dedup_ms),
-        };
-
-        for (size_t k = 0; k < VALUE_COUNT; k++)
-            add_line(&lists[k], row[k], i == 0);
+    for (size_t i = 0; i < params->push_count; i++)
+        add_to_lists(lists, &params->push[i], i == 0);
+    for (size_t i = 0; i < BULK_VALUES; i++) {
+        values[i] = jobq__sql_string(jobq__slice(lists[i].p, lists[i].n));
+        failed |= lists[i].failed;
     }
-    for (size_t k = 0; k < VALUE_COUNT; k++) {
-        values[k] = jobq__sql_string(jobq__slice(lists[k].p, lists[k].n));
-        failed |= lists[k].failed;
-    }
-    values[DATABASE_ID] = jobq__tx_database_id(params);
-    rc = failed ? jobq__error_nomem()
-                : build_statement(store, params, SQL_TX_PUSH_BULK, values, VALUE_COUNT);
-    for (size_t k = 0; k < VALUE_COUNT; k++)
-        jobq__buf_free(&lists[k]);
+    values[BULK_DATABASE_ID] = jobq__tx_database_id(params);
+    if (failed)
+        rc = jobq__error_nomem();
+    else if (params->push->deferred.p)
+        rc =
+            build_statement(store, params, SQL_TX_PUSH_BULK_DEFERRED, values, BULK_DEFERRED_VALUES);
+    else
+        rc = build_statement(store, params, SQL_TX_PUSH_BULK, values, BULK_VALUES);
+    for (size_t i = 0; i < BULK_VALUES; i++)
+        jobq__buf_free(&lists[i]);
     return rc;
 }
 

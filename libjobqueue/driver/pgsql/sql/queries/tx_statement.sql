@@ -104,6 +104,22 @@ FROM (
 ) job
 GROUP BY queue, now_ms, due > now_ms;
 
+-- name: tx_push_bulk_deferred
+-- Does what add_message() would for each push.
+-- params: queues, ids, data, store_database_id
+WITH message AS (
+    INSERT INTO @.journal (queue, id, data, kind, mark)
+    SELECT unnest({list(:queues)}), unnest({list(:ids)}), unnest({list(:data)}::bytea[]),
+        {JOURNAL_MESSAGE}, (SELECT @.now_ms())
+    WHERE :store_database_id::text = {connected_database_id}
+    RETURNING queue, mark
+)
+SELECT 0 AS item, CASE WHEN {LISTEN} THEN
+    @.notify_queue(queue, 0, mark, count(*), always => true, is_push => true)::text
+END AS result
+FROM message
+GROUP BY queue, mark;
+
 -- ---- simple pushes ------------------------------------------------------------------------------
 
 -- The "simple" pushes on the application's connection (JOBQ_TX_SIMPLE). They return no row

@@ -100,6 +100,13 @@ INSERT INTO ~.jobqueue_job (
 -- payload stays a parameter, so that it does not appear where statements are logged.
 {bytes}, {bytes});
 
+-- name: tx_bulk_defer
+-- For deferred pushes. A list of tx_bulk_defer_row follows.
+INSERT INTO ~.jobqueue_journal (job_id, queue, mark, kind, data) VALUES;
+
+-- name: tx_bulk_defer_row
+{JOURNAL_MESSAGE}, {bytes});
+
 -- fragment: call_done
 CALL ~.jobqueue_done(?, ?, ?, {bytes}, {bytes}, ?)
 
