@@ -1,12 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * What a fetch does for a job that arrives alone on PostgreSQL: it records the job's start
- * (jobq_exchange.want_started), and scans the queue only once.
+ * What a fetch does for a job that arrives alone on PostgreSQL.
  *
  * `store` is the handle under test, and `got` holds the jobs reserved last (contract.h).
  */
 #include "contract/pgsql_fixture.h"
-#include "contract/shared/coordination.h"
 
 #include "util/clock.h"
 
@@ -28,133 +26,23 @@ static int tear_down(void **state)
     return 0;
 }
 
-/* Returns a fetch of up to three jobs from the queues "other" and "q" into `got`. */
-static jobq_exchange new_fetch(size_t want_started)
+/* ---- workers of 0.1.0 (rule C5) -------------------------------------------------------------- */
+
+/* Such a worker would start the job at once if the reply said that it was listed. */
+static void test_offer_to_record_the_start_is_declined(void **state)
 {
-    static const jobq_slice queues[] = {{"other", 5}, {"q", 1}};
-
-    jobq__batch_reset(&got);
-    return (jobq_exchange){.worker = TEXT("w"),
-                           .lease_ms = LEASE_MS,
-                           .queues = queues,
-                           .queue_count = 2,
-                           .want = 3,
-                           .want_rescued = 3,
-                           .want_started = want_started,
-                           .out = &got};
-}
-
-/* Returns how many of the fetched jobs the store has recorded as started. */
-static size_t fetch_and_start(size_t want_started)
-{
-    jobq_exchange fetch = new_fetch(want_started);
-
-    assert_ok(jobq__store_exchange(store, &fetch));
-    return fetch.started_count;
-}
-
-static void let_worker_die(void)
-{
+    (void)state;
+    push_job("a", "q");
+    assert_int_equal(
+        query_int("SELECT summary[6] FROM jobqueue_exchange('w', 30000, NULL, NULL, NULL, NULL, "
+                  "NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, '{q}', '{}', '{}', '{}', '{}', "
+                  "1, 1, 0, 2, -1, NULL, false, '{}', '{}', '{}', max_started => 1) "
+                  "WHERE summary IS NOT NULL"),
+        0);
+    assert_int_equal(find_job("a")->state, JOBQ_RESERVED);
     shift(3 * LEASE_MS);
     maintain_all();
-}
-
-static int64_t crashes_of(const char *id)
-{
-    return find_job(id)->counters.crashes;
-}
-
-/* ---- recording starts (rule C5) -------------------------------------------------------------- */
-
-static void test_only_the_first_jobs_count_as_started(void **state)
-{
-    (void)state;
-    push_job("a", "other");
-    push_job("b", "q");
-    push_job("prefetched", "q");
-    assert_int_equal(fetch_and_start(2), 2);
-    expect_ids("a b prefetched");
-    let_worker_die();
-    assert_int_equal(crashes_of("a"), 1);
-    assert_int_equal(crashes_of("b"), 1);
-    assert_int_equal(crashes_of("prefetched"), 0);
-}
-
-static void test_running_job_stays_listed(void **state)
-{
-    jobq_lease_token running;
-    jobq_exchange fetch;
-
-    (void)state;
-    push_job("running", "q");
-    assert_int_equal(fetch_and_start(2), 1);
-    running = got.first->token;
-    push_job("next", "q");
-    fetch = new_fetch(1);
-    fetch.still_running = &running;
-    fetch.still_running_count = 1;
-    assert_ok(jobq__store_exchange(store, &fetch));
-    assert_int_equal(fetch_and_start(1), 0); /* an empty fetch leaves the list alone */
-    let_worker_die();
-    assert_int_equal(crashes_of("running"), 1);
-    assert_int_equal(crashes_of("next"), 1);
-}
-
-static void expect_no_start_with_queue_flags(uint8_t flags)
-{
-    store_status(flags, /* wake_at_ms */ 0);
-    push_job("a", "q");
-    assert_int_equal(fetch_and_start(1), 0);
-    expect_ids("a");
-    let_worker_die();
-    assert_int_equal(crashes_of("a"), 0);
-}
-
-static void test_no_start_in_a_limited_queue(void **state)
-{
-    (void)state;
-    expect_no_start_with_queue_flags(JOBQ_QUEUE_LIMITED);
-}
-
-static void test_no_start_in_a_queue_with_selective_limits(void **state)
-{
-    (void)state;
-    expect_no_start_with_queue_flags(JOBQ_QUEUE_SELECTIVE);
-}
-
-static void test_no_start_with_a_used_admission(void **state)
-{
-    (void)state;
-    push_grouped("a", "g");
-    admit("g", 1, ADMITTED | RATE_LIMITED);
-    assert_int_equal(fetch_and_start(1), 1);
-    assert_int_equal(settle_op("w", got.first, JOBQ_OP_STARTED), 0);
-    assert_int_equal(settle_op("w", got.first, JOBQ_OP_REQUEUE), 0);
-    assert_int_equal(fetch_and_start(1), 0);
-    expect_ids("a");
-}
-
-static void test_no_start_of_a_rescued_job(void **state)
-{
-    (void)state;
-    push_job("a", "q");
-    reserve_one("dead", "q", "a");
-    shift(7200000);
-    begin_worker("w", LEASE_MS);
-    maintain_all();
-    assert_int_equal(fetch_and_start(1), 0);
-    expect_ids("a");
-}
-
-static void test_no_start_by_a_worker_that_has_lost_its_jobs(void **state)
-{
-    (void)state;
-    push_job("lost", "elsewhere");
-    reserve_one("w", "elsewhere", "lost");
-    let_worker_die();
-    push_job("a", "q");
-    assert_int_equal(fetch_and_start(1), 0);
-    expect_ids("a");
+    assert_int_equal(find_job("a")->counters.crashes, 0);
 }
 
 /* ---- scans (rule C7) ------------------------------------------------------------------------- */
@@ -196,13 +84,7 @@ static void test_lone_job_takes_one_scan(void **state)
 int main(void)
 {
     static const struct CMUnitTest tests[] = {
-        TEST(test_only_the_first_jobs_count_as_started),
-        TEST(test_running_job_stays_listed),
-        TEST(test_no_start_in_a_limited_queue),
-        TEST(test_no_start_in_a_queue_with_selective_limits),
-        TEST(test_no_start_with_a_used_admission),
-        TEST(test_no_start_of_a_rescued_job),
-        TEST(test_no_start_by_a_worker_that_has_lost_its_jobs),
+        TEST(test_offer_to_record_the_start_is_declined),
         TEST(test_lone_job_takes_one_scan),
     };
 

@@ -83,15 +83,6 @@ typedef struct {
      * the worker died in between, their attempts would not be counted. */
     const jobq_lease_token *running;
     size_t running_count;
-    /* Only with a running_count of 0, and no settlement that ends a reservation. A driver may then
-     * save the caller the exchange that would list the new jobs. If it reserves any, it replaces
-     * the running list with `still_running` and the first want_started of them, in the same
-     * transaction. It must not do so if one of them could be given back to wait: if it was rescued
-     * or has JOBQ_ADMISSION_STARTED, or if a queue from which jobs were reserved has
-     * JOBQ_QUEUE_LIMITED or JOBQ_QUEUE_SELECTIVE. */
-    size_t want_started;
-    const jobq_lease_token *still_running;
-    size_t still_running_count;
     /* NULL, or one zeroed element per queue for the driver to fill, even if `want` is 0. */
     jobq_queue_status *status;
 
@@ -99,9 +90,8 @@ typedef struct {
     /* The running list was stored. False if the worker has no record, or if any of its jobs were
      * rescued since its last renewal: the caller must then not start the listed jobs. */
     bool running_stored;
-    size_t started_count; /* this many of the first reserved jobs were listed (want_started) */
-    int64_t now_ms;       /* store clock */
-    int64_t next_due_ms;  /* store time at which maintenance is next due, 0 = unknown */
+    int64_t now_ms;      /* store clock */
+    int64_t next_due_ms; /* store time at which maintenance is next due, 0 = unknown */
     int64_t control_version;
     bool settled;    /* after an error: whether the settlements were committed anyway */
     bool found_lock; /* a settlement met a row lock; see skip_locked */

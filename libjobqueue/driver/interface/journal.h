@@ -51,8 +51,7 @@ typedef struct {
 /* An exchange returns this status, so that a worker needs no extra query to learn when a round is
  * due. */
 
-/* The flags that the coordinator stores for a queue. Drivers interpret only the first, and the
- * next two for jobq_exchange.want_started. */
+/* The flags that the coordinator stores for a queue. Drivers interpret only the first. */
 enum {
     JOBQ_QUEUE_HAS_RUNNABLE = 1, /* blocked jobs would be admitted if a worker asked for them */
     JOBQ_QUEUE_LIMITED = 2,      /* a limit covers the whole queue, so every job needs admission */

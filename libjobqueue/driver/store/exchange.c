@@ -36,7 +36,6 @@ static bool is_last_part(const jobq_exchange *exchange, const jobq_settlement *s
 static void copy_part_output(jobq_exchange *exchange, const jobq_exchange *part, int rc)
 {
     exchange->running_stored = rc == 0 && part->running_stored;
-    exchange->started_count = rc == 0 ? part->started_count : 0;
     exchange->now_ms = part->now_ms;
     exchange->next_due_ms = part->next_due_ms;
     exchange->control_version = part->control_version;
@@ -68,7 +67,6 @@ static int send_part(jobq__store *store, jobq_exchange *exchange, jobq_settlemen
         memset(exchange->status, 0, exchange->queue_count * sizeof(*exchange->status));
     part.running_count = is_last ? exchange->running_count : 0;
     /* Clear the output that an earlier part may have set. */
-    part.started_count = 0;
     part.exhausted = part.ready_jobs_locked = part.running_stored = part.found_lock = false;
 
     rc = store->driver->exchange(store->handle, &part);

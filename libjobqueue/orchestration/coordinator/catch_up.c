@@ -159,7 +159,6 @@ int jobq__deferred_refetch(jobq__store *store, jobq_exchange *fetch)
     if (rc >= 0)
         rc = jobq__store_exchange(store, &second_fetch);
 
-    fetch->started_count = second_fetch.started_count;
     fetch->now_ms = second_fetch.now_ms;
     fetch->next_due_ms = second_fetch.next_due_ms;
     fetch->exhausted = second_fetch.exhausted;

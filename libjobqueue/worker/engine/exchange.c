@@ -117,17 +117,15 @@ static bool complete_settlements(jobq__engine *engine, size_t n)
     return made_jobs_ready;
 }
 
-static size_t accept_all(jobq__engine *engine, jobq__fetch_batch *fetch, size_t started_count)
+static size_t accept_all(jobq__engine *engine, jobq__fetch_batch *fetch)
 {
     size_t n = 0;
 
     jobq__cancellation_check_flows(engine, fetch);
     fetch->ref_count++; /* keeps the batch alive during the loop */
     for (const jobq_record *record = fetch->batch.first; record; record = record->next, n++) {
-        jobq__inflight *inflight = jobq__accept_job(engine, record, fetch);
+        const jobq__inflight *inflight = jobq__accept_job(engine, record, fetch);
 
-        if (inflight && n < started_count)
-            jobq__write_ahead_accept_listed(engine, inflight);
         /* A job that could not be entered is still reserved in the store. */
         engine->reconcile->needed |= !inflight;
 
@@ -272,8 +270,6 @@ static int handle_failure(jobq__engine *engine, jobq_exchange *exchange, jobq__f
         engine->reconcile->needed = engine->reconcile->needed_when_idle = true;
     if (is_outcome_unknown)
         mark_maybe_settled(engine, exchange->settle_count);
-    /* The store may also have listed those jobs as running. */
-    engine->jobs->running_list_is_stale |= exchange->want > 0 && exchange->want_started > 0;
     complete_settlements(engine, exchange->settle_count);
     jobq__write_ahead_complete(engine, exchange);
     return rc;
@@ -350,7 +346,7 @@ static void handle_success(jobq__engine *engine, jobq_exchange *exchange, jobq__
     jobq__postponed_schedule_resend(engine, includes_postponed);
     jobq__weights_record_exchange(engine, exchange);
     more_queues = jobq__coordination_record_exchange(engine, exchange);
-    fetched = accept_all(engine, fetch, exchange->started_count);
+    fetched = accept_all(engine, fetch);
     jobq__write_ahead_complete(engine, exchange);
 
     /* Jobs may have been pushed while the settled ones ran. Only a fetch can rule that out. */

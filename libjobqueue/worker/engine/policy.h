@@ -52,7 +52,6 @@ typedef struct {
         int64_t demand;             /* jobs that the children could accept now */
         int64_t room;               /* those of them that they could start now */
         int64_t children_with_room; /* how many could start another job */
-        int64_t idle_children;      /* those of them that have no job */
         int64_t rest_until_ms;      /* end of the pause between jobs (the option `rest`) */
         bool vetoed;                /* `looping` event listeners refuse new jobs in every child */
         bool no_room;               /* postponed jobs have filled the worker's table of jobs */

@@ -77,8 +77,7 @@ static void test_heartbeat_names_only_long_jobs(void **state)
 
 /* ---- starts on PostgreSQL -------------------------------------------------------------------- */
 
-/* Makes the table `listing` record every reservation that joins a running list, and whether the
- * transaction that reserved the job has listed it. */
+/* Makes the table `listing` record every reservation that joins a running list. */
 static app_db *audit_running_lists(pool *p)
 {
     const char *schema = strstr(p->dsn, "schema=") + strlen("schema=");
@@ -88,12 +87,11 @@ static app_db *audit_running_lists(pool *p)
     pool_stat(p, JOBQ_STAT_BACKLOG); /* creates the schema */
     snprintf(sql, sizeof(sql), "SET search_path = %.*s", (int)strcspn(schema, "&"), schema);
     app_db_execute(db, sql);
-    app_db_execute(db, "CREATE TABLE listing (seq bigint, nonce bigint, by_fetch boolean, "
-                       "PRIMARY KEY (seq, nonce))");
+    app_db_execute(db, "CREATE TABLE listing (seq bigint, nonce bigint, PRIMARY KEY (seq, nonce))");
     app_db_execute(db, "CREATE FUNCTION audit() RETURNS trigger LANGUAGE plpgsql "
                        "SET search_path FROM CURRENT AS $$ BEGIN "
                        "INSERT INTO listing "
-                       "SELECT seq, nonce, xmin::text = txid_current()::text "
+                       "SELECT seq, nonce "
                        "FROM jobqueue_reserved "
                        "WHERE seq = ANY (NEW.running_seq) AND nonce = ANY (NEW.running_nonce) "
                        "ON CONFLICT DO NOTHING; "
@@ -106,43 +104,6 @@ static app_db *audit_running_lists(pool *p)
 static int64_t count_listings(app_db *db)
 {
     return app_db_query_int(db, "SELECT count(*) FROM listing");
-}
-
-static int64_t count_listings_by_fetch(app_db *db)
-{
-    return app_db_query_int(db, "SELECT count(*) FROM listing WHERE by_fetch");
-}
-
-/* Rule C5. */
-static void test_fetch_records_the_start_after_a_final_attempt(void **state)
-{
-    pool *p = *state;
-    app_db *db = audit_running_lists(p);
-    int64_t jobs = 0;
-
-    pool_start(p, "processes=1 lease=3600");
-    /* A job that is pushed before the worker has found the queue empty is listed separately. */
-    for (; jobs < 20 && count_listings_by_fetch(db) < 3; jobs++)
-        run_alone(p, "tries=1");
-    assert_int_equal(count_listings(db), jobs);
-    assert_int_equal(count_listings_by_fetch(db), 3);
-    pool_stop(p);
-    app_db_close(db);
-}
-
-/* Rule C5. */
-static void test_fetch_stops_recording_starts_after_a_job_with_tries_left(void **state)
-{
-    pool *p = *state;
-    app_db *db = audit_running_lists(p);
-
-    pool_start(p, "processes=1 lease=3600");
-    run_alone(p, "tries=1");
-    for (int i = 0; i < 4; i++)
-        run_alone(p, "tries=3");
-    assert_true(count_listings_by_fetch(db) <= 1);
-    pool_stop(p);
-    app_db_close(db);
 }
 
 /* A job that was ever listed while it waited could have died with the worker. */
@@ -231,9 +192,6 @@ int main(void)
     static const store_test tests[] = {
         STORE_TEST(test_short_final_attempt_causes_no_heartbeat),
         STORE_TEST(test_heartbeat_names_only_long_jobs),
-        STORE_TEST_ONLY(test_fetch_records_the_start_after_a_final_attempt, STORE_POSTGRES),
-        STORE_TEST_ONLY(test_fetch_stops_recording_starts_after_a_job_with_tries_left,
-                        STORE_POSTGRES),
         STORE_TEST_ONLY(test_job_that_waits_for_a_queue_limit_is_never_listed, STORE_POSTGRES),
         STORE_TEST_ONLY(test_job_that_waits_for_a_limit_by_name_is_never_listed, STORE_POSTGRES),
         STORE_TEST_ONLY(test_job_that_waits_for_a_child_is_never_listed, STORE_POSTGRES),

@@ -29,7 +29,7 @@ static int read_result(pgsql_store *store, PGresult *res, jobq_exchange *exchang
     next_delayed_ms = jobq__pgsql_array_int(&summary);
     exchange->control_version = store->control_version = jobq__pgsql_array_int(&summary);
     exchange->running_stored = jobq__pgsql_array_int(&summary) != 0;
-    exchange->started_count = (size_t)jobq__pgsql_array_int(&summary);
+    jobq__pgsql_array_int(&summary); /* the answer to max_started, which is for 0.1.0 */
     for (size_t i = 0; i < queue_count; i++) {
         const jobq_queue_status status = jobq__pgsql_read_status(&summary);
 
@@ -72,11 +72,7 @@ static void add_worker_args(pgsql_store *store, pgsql_params *args, const jobq_e
     /* A fetch acknowledges its wakeups, so that the other listeners stay idle. */
     jobq__pgsql_take_due_wakeups(store, args, exchange->queues,
                                  exchange->want > 0 ? queue_count : 0);
-    if (exchange->want_started > 0)
-        jobq__pgsql_add_running(args, exchange->still_running, exchange->still_running_count);
-    else
-        jobq__pgsql_add_running(args, exchange->running, exchange->running_count);
-    jobq__pgsql_add_int(args, (int64_t)exchange->want_started);
+    jobq__pgsql_add_running(args, exchange->running, exchange->running_count);
 }
 
 /* The stored function skips the ready jobs that another transaction has locked. If there are any,

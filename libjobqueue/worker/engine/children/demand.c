@@ -309,7 +309,7 @@ static void compute_demand(jobq__engine *engine)
     int64_t prefetch_left = engine->demand->prefetch_count;
     bool any_fast = false;
 
-    input->fetch.demand = input->fetch.children_with_room = input->fetch.idle_children = 0;
+    input->fetch.demand = input->fetch.children_with_room = 0;
     for (size_t i = 0; i < engine->child_count; i++) {
         const jobq__child_state *child = &engine->children[i];
 
@@ -318,7 +318,6 @@ static void compute_demand(jobq__engine *engine)
             continue;
         input->fetch.demand += (int64_t)jobs_wanted_by(child);
         input->fetch.children_with_room += jobs_wanted_by(child) > 0;
-        input->fetch.idle_children += child->assigned.count == 0;
         any_fast |= !jobq__demand_is_slow(engine, child);
     }
     input->fetch.room = input->fetch.demand;

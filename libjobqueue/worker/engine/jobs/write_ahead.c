@@ -57,7 +57,6 @@ uint8_t jobq__write_ahead_missing_key_or_rate(const jobq__inflight *inflight)
 
 bool jobq__write_ahead_request(jobq__engine *engine, jobq__inflight *inflight)
 {
-    engine->write_ahead->expects_start = inflight->delivery->write_ahead == JOBQ__WRITE_AHEAD_START;
     inflight->has_room_in_child = true;
     inflight->writes_wanted = jobq__write_ahead_missing_key_or_rate(inflight);
     if (inflight->writes_wanted || is_start_missing(inflight)) {
@@ -138,10 +137,13 @@ static bool is_start_requested(const jobq__inflight *inflight)
 }
 
 /* The store replaces the whole running list, so the jobs that are listed already are sent again. */
-static void list_requested_jobs(jobq__engine *engine, jobq_exchange *exchange)
+void jobq__write_ahead_attach(jobq__engine *engine, jobq_exchange *exchange)
 {
     running_list list = {.tokens = engine->write_ahead->running_tokens};
     bool has_new_job = false;
+
+    if (engine->write_ahead->waiting_jobs == 0)
+        return;
 
     add_unfinished_jobs(&list, engine);
     /* This exchange stores the outcomes of the ended jobs, so they can leave the list. The
@@ -159,41 +161,6 @@ static void list_requested_jobs(jobq__engine *engine, jobq_exchange *exchange)
         }
     exchange->running = list.tokens;
     exchange->running_count = has_new_job ? list.count : 0; /* 0 leaves the stored list as it is */
-}
-
-/* Whether the queues were empty, and the store has just reported a job. Any other fetch may be sent
- * to a store that hangs. That would list the jobs when it resumes, and if the worker had been
- * stopped by then, they would die without having run. */
-static bool follows_wakeup(const jobq__engine *engine)
-{
-    const jobq__policy_input *input = &engine->input;
-
-    return input->fetch.store_empty && input->fetch.may_have_jobs && input->outage.failures == 0 &&
-           engine->jobs->prefetched.count == 0 && engine->jobs->ended.count == 0;
-}
-
-/* An idle child accepts any job, so the first jobs of the fetch will not wait. */
-static void list_fetched_jobs(jobq__engine *engine, jobq_exchange *exchange)
-{
-    exchange->want_started = (size_t)engine->input.fetch.idle_children;
-    exchange->still_running = engine->write_ahead->running_tokens;
-    exchange->still_running_count = jobq__write_ahead_list_running(engine);
-}
-
-void jobq__write_ahead_attach(jobq__engine *engine, jobq_exchange *exchange)
-{
-    if (engine->write_ahead->waiting_jobs > 0)
-        list_requested_jobs(engine, exchange);
-    else if (engine->write_ahead->expects_start && follows_wakeup(engine))
-        list_fetched_jobs(engine, exchange);
-}
-
-/* A job whose handler must first be looked up does not start yet, which a heartbeat reports. */
-void jobq__write_ahead_accept_listed(jobq__engine *engine, jobq__inflight *inflight)
-{
-    inflight->is_in_running_list = true;
-    if (inflight->delivery->policy.unresolved)
-        jobq__jobs_unmark_running(engine, inflight);
 }
 
 void jobq__write_ahead_complete(jobq__engine *engine, const jobq_exchange *exchange)

@@ -12,9 +12,6 @@
  * could run twice. But if it were listed while it still waited behind other jobs, a crash would
  * fail it although it never ran. So the writes are requested only once a child process has room for
  * the job. They are sent with the next exchange.
- *
- * That exchange can be saved for a job that arrives alone. It is about to start if a child is idle,
- * so the fetch itself can list it. The worker asks for that if its previous job needed START.
  */
 #ifndef JOBQ_WORKER_ENGINE_JOBS_WRITE_AHEAD_H
 #define JOBQ_WORKER_ENGINE_JOBS_WRITE_AHEAD_H
@@ -24,7 +21,6 @@
 
 typedef struct jobq__write_ahead {
     size_t waiting_jobs; /* how many jobs have requested writes from the next exchange */
-    bool expects_start;  /* the last job that a child had room for needed START, and nothing else */
     jobq_lease_token *running_tokens; /* the running list, as sent to the store */
 } jobq__write_ahead;
 
@@ -47,9 +43,8 @@ void jobq__write_ahead_clear_requests(jobq__engine *engine);
  * so that the job must wait for the next exchange. */
 bool jobq__write_ahead_request(jobq__engine *engine, jobq__inflight *inflight);
 
-/* Before the exchange, for START: adds the new running list, or asks the store to list the jobs
- * that it reserves. The list omits the jobs that have ended, so the same exchange must store their
- * outcomes. */
+/* Before the exchange, for START: adds the new running list. It omits the jobs that have ended, so
+ * the same exchange must store their outcomes. */
 void jobq__write_ahead_attach(jobq__engine *engine, jobq_exchange *exchange);
 /* Before the exchange, for KEY and RATE: appends them to its writes (engine->settlements), of
  * which there are n so far. Returns the new number. */
@@ -58,8 +53,6 @@ size_t jobq__write_ahead_add_writes(jobq__engine *engine, size_t n);
 /* After the exchange, for each KEY or RATE: if it was rejected, the job does not start. */
 void jobq__write_ahead_handle_reply(jobq__engine *engine, jobq__inflight *inflight,
                                     const jobq_settlement *write);
-/* After the exchange, for each of the started_count jobs that its fetch has listed. */
-void jobq__write_ahead_accept_listed(jobq__engine *engine, jobq__inflight *inflight);
 /* After the exchange, even a failed one, for START: lets the newly listed jobs start or, if the
  * list was not stored, requeues all prefetched jobs. */
 void jobq__write_ahead_complete(jobq__engine *engine, const jobq_exchange *exchange);

@@ -26,7 +26,7 @@ SELECT result, owner_id, item FROM @.push_items(
 -- params: hook_numbers, hook_strings
 -- params: queues, epochs, scan_modes, marks_at, marks_seq
 -- params: max_jobs, max_rescued, max_bytes, nonce, due_mark, listener_key, deregister, wakeups
--- params: running_seqs, running_nonces, max_started, skip_locked
+-- params: running_seqs, running_nonces, skip_locked
 SELECT * FROM @.exchange(
     :worker_id, :lease_ms,
     :done_seqs, :done_nonces, :done_results,
@@ -36,8 +36,8 @@ SELECT * FROM @.exchange(
     :max_jobs, :max_rescued, :max_bytes, :nonce,
     :due_mark,
     :listener_key, :deregister, :wakeups,
-    :running_seqs, :running_nonces, :max_started,
-    :skip_locked);
+    :running_seqs, :running_nonces,
+    max_started => 0, skip_locked => :skip_locked);
 
 -- name: attachments
 -- params: queue, id, worker_id, seq, nonce, keys, values, only_new, awaited, read, no_wait

@@ -11,7 +11,7 @@
 -- The first row contains only `summary`. The other rows are the reserved jobs in delivery order.
 -- `summary` is one flat array of integers, which read_result() in exchange.c splits into:
 --
---   six values      listed in step 7
+--   six values      listed in step 6
 --   statuses        for each queue, whether it needs a round:
 --                     [flags, due_at, claimed_until]  the result of queue_status()
 --                     [-1, 0, 0]                      not reported: earlier queues filled the batch
@@ -37,8 +37,11 @@ CREATE OR REPLACE FUNCTION @.exchange(
     max_jobs bigint, max_rescued bigint, max_bytes bigint, new_nonce bigint, due_mark bigint,
     -- listener_key is NULL unless the connection is registered. `wakeups` have caused this call.
     listener_key bigint, deregister boolean, wakeups text[],
-    -- The new running list. Unless max_started is 0, it is stored in step 5 instead of step 1.
-    running_seqs bigint[], running_nonces bigint[], max_started bigint,
+    -- The new running list.
+    running_seqs bigint[], running_nonces bigint[],
+    -- A worker of 0.1.0 offers to have this many of the reserved jobs listed as running. The
+    -- function declines, and leaves the list alone. That worker then lists them in its next call.
+    max_started bigint,
     -- Raise lock_not_available if another transaction has locked a finished job. That rolls back
     -- the whole call, and exchange.c handles the error. This function skips nothing itself.
     skip_locked boolean DEFAULT false
@@ -57,7 +60,6 @@ DECLARE
     -- An unknown worker gets its key now, and its row in step 4 if it reserves anything.
     worker_key int := coalesce(caller.key, nextval('@.worker_key'));
     running_stored boolean := false;
-    started_seqs bigint[] := '{}';
     returned_count bigint;
 
     -- Settling (step 2). `errors` has an element for each outcome that is not in done_seqs, even
@@ -70,7 +72,6 @@ DECLARE
     -- The batch of reserved jobs (step 3), with the index in `queues` of each.
     reserved_seqs bigint[] := '{}';
     reserved_queues int[] := '{}';
-    reserved_flags int := 0; -- The flags of those queues, combined.
     bytes_left bigint := nullif(max_bytes, 0);
     batch_is_full boolean := false;
     -- Two parts of `summary`, described above.
@@ -196,7 +197,6 @@ BEGIN
                 reserved_seqs := reserved_seqs || fetched.seqs;
                 reserved_queues :=
                     reserved_queues || array_fill(i, ARRAY[cardinality(fetched.seqs)]);
-                reserved_flags := reserved_flags | status.flags;
                 bytes_left := bytes_left - fetched.bytes;
                 max_rescued := max_rescued - fetched.rescued_count;
                 batch_is_full :=
@@ -226,29 +226,7 @@ BEGIN
         WHERE worker.key = worker_key;
     END IF;
 
-    -- 5. Add the first jobs to the running list, unless the worker might give one back to wait.
-    IF max_started > 0 AND reserved_seqs <> '{}'
-        AND reserved_flags & ({QUEUE_LIMITED} | {QUEUE_SELECTIVE}) = 0
-    THEN
-        started_seqs := reserved_seqs[1 : max_started];
-        UPDATE @.worker AS worker
-        SET
-            running_seq = running_seqs || started_seqs,
-            running_nonce =
-                running_nonces || array_fill(new_nonce, ARRAY[cardinality(started_seqs)])
-        WHERE worker.key = worker_key
-            AND NOT worker.rescued
-            AND NOT EXISTS (
-                SELECT FROM @.job AS job
-                WHERE job.seq = ANY (started_seqs)
-                    AND (job.rescued OR job.admission & {ADMISSION_STARTED} <> 0)
-            );
-        IF NOT FOUND THEN
-            started_seqs := '{}';
-        END IF;
-    END IF;
-
-    -- 6. Update the worker's registration for notifications.
+    -- 5. Update the worker's registration for notifications.
     IF deregister THEN
         DELETE FROM @.listener AS listener WHERE listener.key = listener_key;
     ELSIF listener_key IS NOT NULL
@@ -280,7 +258,7 @@ BEGIN
             );
     END IF;
 
-    -- 7. Return the summary and the jobs.
+    -- 6. Return the summary and the jobs.
     summary := ARRAY[
         now_ms,
         -- When maintenance next has work. That includes the expiry of other workers' leases.
@@ -297,7 +275,7 @@ BEGIN
         )),
         (SELECT control.version FROM @.control AS control),
         running_stored::int,
-        cardinality(started_seqs)
+        0 -- How many jobs were listed for max_started.
     ] || statuses || scans || settled_seqs || settled_nonces;
     RETURN NEXT;
     IF reserved_seqs = '{}' THEN
