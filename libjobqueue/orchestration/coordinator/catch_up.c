@@ -11,15 +11,21 @@
 
 enum { CATCH_UP_PAUSE_MS = 5, DROP_GROUPS_TIMEOUT_MS = 5 * JOBQ__CATCH_UP_MS };
 
-bool jobq__coordinator_catch_up(jobq__store *store, jobq_slice queue, int64_t timeout_ms)
+typedef struct {
+    bool found_locked_job, has_timed_out;
+} rounds_outcome;
+
+static rounds_outcome run_rounds(jobq__store *store, jobq_slice queue, int64_t timeout_ms)
 {
     const int64_t until_ms = jobq__clock_mono_ms() + timeout_ms;
     jobq__round_params round = {.queue = queue};
+    bool has_timed_out = false;
 
     while (jobq__coordinator_run_round(store, &round) == 0) {
-        const bool is_caught_up = round.committed && !round.unfinished;
-
-        if (is_caught_up || jobq__clock_mono_ms() >= until_ms)
+        if (round.committed && !round.unfinished)
+            break;
+        has_timed_out = jobq__clock_mono_ms() >= until_ms;
+        if (has_timed_out)
             break;
         /* An immediate round would achieve nothing if another process has the claim, or if the
          * remaining work is not due yet, such as the retry of a message to another queue. */
@@ -27,7 +33,12 @@ bool jobq__coordinator_catch_up(jobq__store *store, jobq_slice queue, int64_t ti
             jobq__fd_wait(/* only sleep */ -1, CATCH_UP_PAUSE_MS);
     }
     jobq__error_clear();
-    return round.found_locked_job;
+    return (rounds_outcome){round.found_locked_job, has_timed_out};
+}
+
+bool jobq__coordinator_catch_up(jobq__store *store, jobq_slice queue, int64_t timeout_ms)
+{
+    return run_rounds(store, queue, timeout_ms).found_locked_job;
 }
 
 /* A round examines only some groups. */
@@ -60,37 +71,120 @@ void jobq__coordinator_drop_empty_groups(jobq__store *store, jobq_slice queue)
 
 /* ---- deferred pushes and signals (deferred.h) ------------------------------------------------ */
 
-/* `lock_retries` is the total for all queues. */
-static int apply_deferred(jobq__store *store, jobq_slice queue, int lock_retries)
+/* A large transaction can leave more operations than one call of run_rounds applies. */
+enum { BACKLOG_TIMEOUT_MS = 60000 };
+
+typedef struct {
+    int lock_retries; /* the total for all queues */
+    /* How long to wait for a backlog that does not move, because the process that has the claim is
+     * slow or dead. With 0, a backlog is left to later rounds. */
+    int64_t stall_ms;
+} patience;
+
+/* What a call has seen of a queue's journal. */
+typedef struct {
+    int64_t first_read_at_ms; /* on the store's clock, or 0 */
+    int64_t oldest[2];        /* the position of the oldest entry */
+    int64_t moved_mono_ms;    /* when that last changed */
+} backlog;
+
+static int has_deferred(jobq__store *store, jobq_slice queue, bool *has_out)
 {
     jobq_batch queues = {0};
     const int rc = jobq__store_deferred_queues(store, &queues);
 
-    for (const jobq_record *record = queues.first; record && rc == 0; record = record->next) {
-        if (queue.p && !jobq__slice_equal(queue, record->queue))
-            continue;
-        for (;;) {
-            const bool found_locked_job =
-                jobq__coordinator_catch_up(store, record->queue, JOBQ__CATCH_UP_MS);
+    *has_out = false;
+    for (const jobq_record *record = queues.first; record && rc == 0; record = record->next)
+        *has_out |= jobq__slice_equal(record->queue, queue);
+    jobq__batch_free(&queues);
+    return rc;
+}
 
-            if (!found_locked_job || lock_retries <= 0)
-                break;
-            lock_retries--;
-            jobq__fd_wait(/* only sleep */ -1, JOBQ__LOCK_RETRY_MS);
-        }
+/* Finds out whether operations from before this call may remain, and are being applied. Reading the
+ * journal shows that even while another process runs all the rounds. */
+static int check_backlog(jobq__store *store, jobq_slice queue, backlog *seen, int64_t stall_ms,
+                         bool *should_wait_out)
+{
+    jobq_batch memory = {0};
+    jobq_kv_read read = {.queue = queue, .max_entries = 1, .max_bytes = 1, .out = &memory};
+    int rc = jobq__store_kv_read(store, &read);
+
+    *should_wait_out = false;
+    if (rc == 0 && read.entry_count > 0) {
+        const jobq_journal_entry *oldest = read.entries;
+        const int64_t now_ms = jobq__clock_mono_ms();
+        bool is_later;
+
+        if (!seen->first_read_at_ms || memcmp(seen->oldest, oldest->position, sizeof(seen->oldest)))
+            seen->moved_mono_ms = now_ms;
+        if (!seen->first_read_at_ms)
+            seen->first_read_at_ms = read.now_ms;
+        memcpy(seen->oldest, oldest->position, sizeof(seen->oldest));
+        is_later = oldest->kind == JOBQ_JOURNAL_MESSAGE && oldest->mark > seen->first_read_at_ms;
+        if (!is_later && now_ms - seen->moved_mono_ms < stall_ms)
+            rc = has_deferred(store, queue, should_wait_out);
     }
+    jobq__batch_free(&memory);
+    return rc;
+}
+
+static int fail_backlog(jobq_slice queue)
+{
+    jobq__error_set(JOBQ_EBUSY,
+                    "queue \"%.*s\" has unique pushes or signals from committed transactions that "
+                    "are still being applied after %d s; nothing was changed, so try again",
+                    (int)queue.n, (const char *)queue.p, BACKLOG_TIMEOUT_MS / 1000);
+    return jobq__error_mark_retryable(0);
+}
+
+static int apply_to_queue(jobq__store *store, jobq_slice queue, patience *remaining)
+{
+    const int64_t until_ms = jobq__clock_mono_ms() + BACKLOG_TIMEOUT_MS;
+    backlog seen = {0};
+
+    for (;;) {
+        const rounds_outcome outcome = run_rounds(store, queue, JOBQ__CATCH_UP_MS);
+        bool should_wait;
+        int rc;
+
+        if (outcome.found_locked_job && remaining->lock_retries > 0) {
+            remaining->lock_retries--;
+            jobq__fd_wait(/* only sleep */ -1, JOBQ__LOCK_RETRY_MS);
+            continue;
+        }
+        if (outcome.found_locked_job || !outcome.has_timed_out || remaining->stall_ms == 0)
+            return 0;
+        rc = check_backlog(store, queue, &seen, remaining->stall_ms, &should_wait);
+        if (rc < 0 || !should_wait)
+            return rc;
+        if (jobq__clock_mono_ms() >= until_ms)
+            return fail_backlog(queue);
+    }
+}
+
+static int apply_deferred(jobq__store *store, jobq_slice queue, patience remaining)
+{
+    jobq_batch queues = {0};
+    int rc = jobq__store_deferred_queues(store, &queues);
+
+    for (const jobq_record *record = queues.first; record && rc == 0; record = record->next)
+        if (!queue.p || jobq__slice_equal(queue, record->queue))
+            rc = apply_to_queue(store, record->queue, &remaining);
     jobq__batch_free(&queues);
     return rc;
 }
 
 int jobq__deferred_apply(jobq__store *store, jobq_slice queue)
 {
-    return apply_deferred(store, queue, /* lock_retries */ 0);
+    return apply_deferred(store, queue, (patience){.stall_ms = 2 * JOBQ__CATCH_UP_MS});
 }
 
+/* No claim lasts longer than ten seconds. */
 int jobq__deferred_await(jobq__store *store, jobq_slice queue)
 {
-    return apply_deferred(store, queue, JOBQ__CATCH_UP_MS / JOBQ__LOCK_RETRY_MS);
+    return apply_deferred(store, queue,
+                          (patience){.lock_retries = JOBQ__CATCH_UP_MS / JOBQ__LOCK_RETRY_MS,
+                                     .stall_ms = 10 * JOBQ__CATCH_UP_MS});
 }
 
 /* ---- fetched jobs that a deferred push replaces ---------------------------------------------- */
@@ -155,7 +249,8 @@ int jobq__deferred_refetch(jobq__store *store, jobq_exchange *fetch)
 
     /* The first exchange has already reported the finished and running jobs. */
     second_fetch.settle_count = second_fetch.running_count = 0;
-    rc = jobq__deferred_apply(store, /* all queues */ jobq__slice(NULL, 0));
+    /* A worker must not fall silent. A push that this leaves for later becomes a successor. */
+    rc = apply_deferred(store, /* all queues */ jobq__slice(NULL, 0), (patience){0});
     if (rc >= 0)
         rc = jobq__store_exchange(store, &second_fetch);
 

@@ -23,7 +23,8 @@ void jobq__coordinator_drop_empty_groups(jobq__store *store, jobq_slice queue);
 /* ---- deferred operations --------------------------------------------------------------------- */
 
 /* Applies the deferred operations of `queue`, or of all queues if queue.p is NULL. A call that
- * lists jobs, for example, would otherwise miss committed pushes. */
+ * lists jobs, for example, would otherwise miss committed pushes. It waits for a long backlog as
+ * long as that shrinks, and fails with JOBQ_EBUSY after a minute. */
 int jobq__deferred_apply(jobq__store *store, jobq_slice queue);
 
 /* Like jobq__deferred_apply, but tries again for about a second if a locked job is in the way. This

@@ -7,7 +7,7 @@ import sqlite3
 import threading
 import time
 from collections.abc import Iterator
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, nullcontext
 from pathlib import Path
 from typing import Any
 
@@ -225,6 +225,48 @@ def test_replacement_does_not_overtake_at_a_lock(db: Database, dsn: str, queue: 
     queue.push("a", "latest", unique="k", **REPLACE)
     release.join()
     assert drain(queue) == ["latest"]
+
+
+def commit_slow_backlog(db: Database, dsn: str, queue: Queue) -> list[str]:
+    """Commits 2,000 deferred pushes, which take four rounds of over 0.6 s each."""
+    if "postgres" in dsn:
+        db.execute(
+            "CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql "
+            "AS 'BEGIN PERFORM pg_sleep(0.6); RETURN OLD; END'"
+        )
+        db.execute(
+            f"CREATE TRIGGER slow BEFORE DELETE ON {dsn.partition('?schema=')[2]}.jobqueue_journal "
+            "FOR EACH ROW WHEN (OLD.id LIKE '%%250') EXECUTE FUNCTION slow()"
+        )
+    else:
+        db.execute(
+            "CREATE TRIGGER slow BEFORE DELETE ON jobqueue_journal "
+            "FOR EACH ROW DO SLEEP(IF(OLD.job_id LIKE '%%250', 0.6, 0))"
+        )
+    ids = queue.using(db.connection).push_many(
+        ("a", "old", {"id": f"{n // 500}-{n % 500}", "unique": f"k{n}", "delay": 60, **REPLACE})
+        for n in range(2000)
+    )
+    db.connection.commit()
+    return ids
+
+
+@on_servers
+@pytest.mark.parametrize("has_worker", [False, True])
+def test_replacement_does_not_overtake_a_long_backlog(
+    db: Database, dsn: str, program: Program, has_worker: bool
+) -> None:
+    queue = program.queue
+    with running_worker(program) if has_worker else nullcontext():
+        last = commit_slow_backlog(db, dsn, queue)[-1]
+        assert queue.push("a", "new", unique="k1999", delay=60, **REPLACE) == last
+    assert queue.find(last).payload == "new"
+
+
+@on_servers
+def test_clearing_first_applies_a_long_backlog(db: Database, dsn: str, queue: Queue) -> None:
+    commit_slow_backlog(db, dsn, queue)
+    assert queue.clear("default") == 2000
 
 
 def test_pushes_keep_their_group_and_respect_a_pause(db: Database, program: Program) -> None:
