@@ -103,6 +103,7 @@ def test_stores_the_same_job_as_the_general_statement(db, queue, schema, options
             names = [column[0] for column in cursor.description]
             row = dict(zip(names, cursor.fetchone(), strict=True))
         del row["seq"], row["id"]
+        row.update({name: row[name] or 0 for name in ("tracked", "dedup_ms")})  # NULL means 0.
         times = {row["enqueued_at"]: "now", row["enqueued_at"] + 60000: "in a minute"}
         return {name: times.get(value, value) for name, value in row.items()}
 

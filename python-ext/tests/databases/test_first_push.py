@@ -64,6 +64,7 @@ def test_stores_the_same_job_as_a_bulk_push(
             cursor.execute(f"SELECT * FROM {schema}.jobqueue_job WHERE id = %s", (id,))
             row = dict(zip((column[0] for column in cursor.description), cursor.fetchone()))
         del row["seq"], row["id"]
+        row.update({name: row[name] or 0 for name in ("tracked", "dedup_ms")})  # NULL means 0.
         now = row["enqueued_at"]
         times = {now: "now", now + 60000: "in a minute"}
         return {name: times.get(value, value) for name, value in row.items()}

@@ -167,7 +167,16 @@ static int build_bulk_check(const mysql_store *store, jobq_tx_params *params)
     return rc;
 }
 
-static void add_bulk_row(jobq__buf *sql, const jobq_push *item, long long now_ms)
+static bool any_has_options(const jobq_push *items, size_t n)
+{
+    for (size_t i = 0; i < n; i++)
+        if (items[i].version != 1 || items[i].priority || items[i].journaled || items[i].tracked ||
+            items[i].dedup_ms)
+            return true;
+    return false;
+}
+
+static void add_bulk_row(jobq__buf *sql, const jobq_push *item, long long now_ms, bool has_options)
 {
     const long long due_ms = item->at_ms > 0 ? item->at_ms : now_ms + item->delay_ms;
 
@@ -178,9 +187,10 @@ static void add_bulk_row(jobq__buf *sql, const jobq_push *item, long long now_ms
         return;
     }
     add_literal(sql, ",", item->name);
-    jobq__buf_addf(sql, ",%d,%d,%d,%d,%lld,%lld,%lld,", (int)item->version,
-                   jobq__sql_rank(item->priority), item->journaled, item->tracked,
-                   (long long)item->dedup_ms, now_ms, now_ms);
+    if (has_options)
+        jobq__buf_addf(sql, ",%d,%d,%d,%d,%lld", (int)item->version, jobq__sql_rank(item->priority),
+                       item->journaled, item->tracked, (long long)item->dedup_ms);
+    jobq__buf_addf(sql, ",%lld,%lld,", now_ms, now_ms);
     if (due_ms > now_ms)
         jobq__buf_addf(sql, "%lld,%lld,%d,", due_ms, due_ms, SQL_STATE_DELAYED);
     else
@@ -190,6 +200,7 @@ static void add_bulk_row(jobq__buf *sql, const jobq_push *item, long long now_ms
 
 static int build_bulk_push(const mysql_store *store, jobq_tx_params *params)
 {
+    const bool has_options = any_has_options(params->push, params->push_count);
     jobq_param *values = jobq_batch_alloc(params->out, 2 * params->push_count * sizeof(*values));
     jobq__buf sql = {0};
     size_t count = 0;
@@ -198,12 +209,15 @@ static int build_bulk_push(const mysql_store *store, jobq_tx_params *params)
 
     if (!values)
         return jobq__error_nomem();
-    jobq__buf_adds(&sql, params->push->deferred.p ? SQL_TX_BULK_DEFER : SQL_TX_BULK_ADD);
+    if (params->push->deferred.p)
+        jobq__buf_adds(&sql, SQL_TX_BULK_DEFER);
+    else
+        jobq__buf_addf(&sql, SQL_TX_BULK_ADD, has_options ? SQL_TX_BULK_OPTIONS : "");
     for (size_t i = 0; i < params->push_count; i++) {
         const jobq_push *item = &params->push[i];
 
         jobq__buf_addc(&sql, i == 0 ? ' ' : ',');
-        add_bulk_row(&sql, item, params->now_ms);
+        add_bulk_row(&sql, item, params->now_ms, has_options);
         if (!item->deferred.p)
             values[count++] = jobq__sql_blob(item->header);
         values[count++] = jobq__sql_blob(item->deferred.p ? item->deferred : item->body);
