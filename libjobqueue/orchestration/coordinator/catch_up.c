@@ -73,6 +73,7 @@ void jobq__coordinator_drop_empty_groups(jobq__store *store, jobq_slice queue)
 
 /* A large transaction can leave more operations than one call of run_rounds applies. */
 enum { BACKLOG_TIMEOUT_MS = 60000 };
+enum { SHORT_STALL_MS = 2000, LONG_STALL_MS = 10000 /* no claim lasts longer */ };
 
 typedef struct {
     int lock_retries; /* the total for all queues */
@@ -115,7 +116,8 @@ static int check_backlog(jobq__store *store, jobq_slice queue, backlog *seen, in
         const int64_t now_ms = jobq__clock_mono_ms();
         bool is_later;
 
-        if (!seen->first_read_at_ms || memcmp(seen->oldest, oldest->position, sizeof(seen->oldest)))
+        if (!seen->first_read_at_ms ||
+            memcmp(seen->oldest, oldest->position, sizeof(seen->oldest)) != 0)
             seen->moved_mono_ms = now_ms;
         if (!seen->first_read_at_ms)
             seen->first_read_at_ms = read.now_ms;
@@ -176,15 +178,14 @@ static int apply_deferred(jobq__store *store, jobq_slice queue, patience remaini
 
 int jobq__deferred_apply(jobq__store *store, jobq_slice queue)
 {
-    return apply_deferred(store, queue, (patience){.stall_ms = 2 * JOBQ__CATCH_UP_MS});
+    return apply_deferred(store, queue, (patience){.stall_ms = SHORT_STALL_MS});
 }
 
-/* No claim lasts longer than ten seconds. */
 int jobq__deferred_await(jobq__store *store, jobq_slice queue)
 {
     return apply_deferred(store, queue,
                           (patience){.lock_retries = JOBQ__CATCH_UP_MS / JOBQ__LOCK_RETRY_MS,
-                                     .stall_ms = 10 * JOBQ__CATCH_UP_MS});
+                                     .stall_ms = LONG_STALL_MS});
 }
 
 /* ---- fetched jobs that a deferred push replaces ---------------------------------------------- */
