@@ -420,7 +420,8 @@ def test_a_reported_cost_replaces_the_estimate(project):
         """
         report.enqueue(1)
         report.enqueue(20, fails=True)
-        assert report.using(backend="reference").enqueue(5).status == "SUCCESSFUL"
+        immediate = report.using(backend="reference").enqueue(5)
+        assert immediate.is_finished and not immediate.errors, immediate.errors
         work()
         assert backend.queue.limits()[0]["quota_used"] == 21, backend.queue.limits()
         """
