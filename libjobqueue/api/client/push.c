@@ -156,7 +156,7 @@ static int choose_store_for_unique_keys(jobq_queue *queue, jobq__store **store_o
 /* Keeps the pushes of a unique key in order. Suppose that a transaction has committed the deferred
  * push A, and the item B has the same key. If both replace duplicates and B were stored first, the
  * older A would replace B. If a row lock keeps A from being applied, jobq__deferred_await tries
- * again for about a second, whereas jobq__deferred_apply leaves A for later. */
+ * again for about a second and then refuses B. jobq__deferred_apply leaves A for later. */
 static int apply_earlier_deferred_pushes(jobq__store *store, const jobq_push *items, size_t n)
 {
     const jobq_slice all_queues = jobq__slice(NULL, 0);
@@ -164,7 +164,7 @@ static int apply_earlier_deferred_pushes(jobq__store *store, const jobq_push *it
 
     for (size_t i = 0; i < n; i++)
         if (items[i].on_duplicate == JOBQ_DUPLICATE_REPLACE)
-            return jobq__deferred_await(store, queue_name);
+            return jobq__deferred_await(store, queue_name, items, n);
     return jobq__deferred_apply(store, queue_name);
 }
 

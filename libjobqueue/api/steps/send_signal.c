@@ -62,7 +62,8 @@ int jobq_queue_signal(jobq_queue *queue, const char *id, const char *name, jobq_
         rc = defer_signal(queue, id, name, value, key_hash);
     } else {
         /* Pushes and signals that were committed earlier through views must take effect first. */
-        rc = jobq__deferred_await(queue->store, /* all queues */ jobq__slice(NULL, 0));
+        rc = jobq__deferred_await(queue->store, /* all queues */ jobq__slice(NULL, 0),
+                                  /* pushes */ NULL, 0);
         if (rc >= 0)
             rc = jobq__signal_deliver(queue->store, id, name, value, key_hash, /* no_wait */ false);
         jobq__count_if_failed(queue, rc);

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "orchestration/coordinator/deferred.h"
 #include "orchestration/coordinator/demand.h"
 #include "orchestration/coordinator/round.h"
 #include "util/clock.h"
@@ -80,6 +81,8 @@ typedef struct {
     /* How long to wait for a backlog that does not move, because the process that has the claim is
      * slow or dead. With 0, a backlog is left to later rounds. */
     int64_t stall_ms;
+    const jobq_push *pushes; /* see jobq__deferred_await */
+    size_t push_count;
 } patience;
 
 /* What a call has seen of a queue's journal. */
@@ -87,6 +90,7 @@ typedef struct {
     int64_t first_read_at_ms; /* on the store's clock, or 0 */
     int64_t oldest[2];        /* the position of the oldest entry */
     int64_t moved_mono_ms;    /* when that last changed */
+    bool is_stalled;
 } backlog;
 
 static int has_deferred(jobq__store *store, jobq_slice queue, bool *has_out)
@@ -123,7 +127,8 @@ static int check_backlog(jobq__store *store, jobq_slice queue, backlog *seen, in
             seen->first_read_at_ms = read.now_ms;
         memcpy(seen->oldest, oldest->position, sizeof(seen->oldest));
         is_later = oldest->kind == JOBQ_JOURNAL_MESSAGE && oldest->mark > seen->first_read_at_ms;
-        if (!is_later && now_ms - seen->moved_mono_ms < stall_ms)
+        seen->is_stalled = !is_later && now_ms - seen->moved_mono_ms >= stall_ms;
+        if (!is_later && !seen->is_stalled)
             rc = has_deferred(store, queue, should_wait_out);
     }
     jobq__batch_free(&memory);
@@ -137,6 +142,39 @@ static int fail_backlog(jobq_slice queue)
                     "are still being applied after %d s; nothing was changed, so try again",
                     (int)queue.n, (const char *)queue.p, BACKLOG_TIMEOUT_MS / 1000);
     return jobq__error_mark_retryable(0);
+}
+
+static int fail_overtaking(const jobq_push *push)
+{
+    jobq__error_set(JOBQ_EBUSY,
+                    "cannot push to queue \"%.*s\": an earlier push of the unique key \"%.*s\" is "
+                    "still waiting for a lock, and would replace this job; try again",
+                    (int)push->queue.n, (const char *)push->queue.p, (int)push->unique.n,
+                    (const char *)push->unique.p);
+    return jobq__error_mark_retryable(0);
+}
+
+/* For a caller that goes ahead of the queue's deferred pushes. Only a push of one of their keys is
+ * refused, so that one locked job does not fail all the others. */
+static int check_overtaking(jobq__store *store, jobq_slice queue, const jobq_push *pushes, size_t n)
+{
+    enum { MAX_BYTES = 16 << 20 };
+    jobq_batch memory = {0};
+    jobq_kv_read read = {
+        .queue = queue, .max_entries = JOBQ_KV_MAX_ITEMS, .max_bytes = MAX_BYTES, .out = &memory};
+    int rc = n > 0 ? jobq__store_kv_read(store, &read) : 0;
+
+    for (size_t i = 0; i < read.entry_count && rc == 0; i++) {
+        const jobq_slice key = jobq__deferred_replaced_key(&read.entries[i]);
+
+        for (size_t k = 0; key.p && k < n && rc == 0; k++)
+            if (pushes[k].on_duplicate == JOBQ_DUPLICATE_REPLACE &&
+                jobq__slice_equal(pushes[k].unique, key) &&
+                jobq__slice_equal(pushes[k].queue, queue))
+                rc = fail_overtaking(&pushes[k]);
+    }
+    jobq__batch_free(&memory);
+    return rc;
 }
 
 static int apply_to_queue(jobq__store *store, jobq_slice queue, patience *remaining)
@@ -154,9 +192,13 @@ static int apply_to_queue(jobq__store *store, jobq_slice queue, patience *remain
             jobq__fd_wait(/* only sleep */ -1, JOBQ__LOCK_RETRY_MS);
             continue;
         }
-        if (outcome.found_locked_job || !outcome.has_timed_out || remaining->stall_ms == 0)
+        if (outcome.found_locked_job)
+            return check_overtaking(store, queue, remaining->pushes, remaining->push_count);
+        if (!outcome.has_timed_out || remaining->stall_ms == 0)
             return 0;
         rc = check_backlog(store, queue, &seen, remaining->stall_ms, &should_wait);
+        if (rc == 0 && seen.is_stalled)
+            return check_overtaking(store, queue, remaining->pushes, remaining->push_count);
         if (rc < 0 || !should_wait)
             return rc;
         if (jobq__clock_mono_ms() >= until_ms)
@@ -181,11 +223,13 @@ int jobq__deferred_apply(jobq__store *store, jobq_slice queue)
     return apply_deferred(store, queue, (patience){.stall_ms = SHORT_STALL_MS});
 }
 
-int jobq__deferred_await(jobq__store *store, jobq_slice queue)
+int jobq__deferred_await(jobq__store *store, jobq_slice queue, const jobq_push *pushes, size_t n)
 {
     return apply_deferred(store, queue,
                           (patience){.lock_retries = JOBQ__CATCH_UP_MS / JOBQ__LOCK_RETRY_MS,
-                                     .stall_ms = LONG_STALL_MS});
+                                     .stall_ms = LONG_STALL_MS,
+                                     .pushes = pushes,
+                                     .push_count = n});
 }
 
 /* ---- fetched jobs that a deferred push replaces ---------------------------------------------- */

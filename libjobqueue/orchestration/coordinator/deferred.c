@@ -40,6 +40,26 @@ int jobq__deferred_encode_signal(jobq__buf *out, const char *id, const char *nam
     return add_checksum(out);
 }
 
+static void decode_push(jobq__decoder *in, jobq_push *push_out)
+{
+    jobq__decode_push(in, push_out);
+    push_out->on_duplicate =
+        (uint8_t)jobq__decode_int_in(in, JOBQ_DUPLICATE_KEEP, JOBQ_DUPLICATE_REPLACE);
+    push_out->max_wait_ms = jobq__decode_int_in(in, 0, JOBQ__RECORD_NUMBER_MAX);
+}
+
+jobq_slice jobq__deferred_replaced_key(const jobq_journal_entry *entry)
+{
+    const jobq_slice none = jobq__slice(NULL, 0);
+    jobq__decoder in = jobq__record_open(entry->data);
+    jobq_push push;
+
+    if (entry->kind != JOBQ_JOURNAL_MESSAGE || jobq__decode_byte(&in) != JOBQ__OWNER_PUSHES)
+        return none;
+    decode_push(&in, &push);
+    return !in.failed && push.on_duplicate == JOBQ_DUPLICATE_REPLACE ? push.unique : none;
+}
+
 /* ---- in a round ------------------------------------------------------------------------------ */
 
 static bool is_message_for(const jobq_journal_entry *entry, jobq__owner owner)
@@ -67,10 +87,7 @@ static void apply_push(jobq__txn *txn, jobq__decoder *in, int64_t pushed_at_ms)
     const bool driver_defers_pushes = jobq__store_driver(txn->store)->deferred_queues != NULL;
     jobq_push push;
 
-    jobq__decode_push(in, &push);
-    push.on_duplicate =
-        (uint8_t)jobq__decode_int_in(in, JOBQ_DUPLICATE_KEEP, JOBQ_DUPLICATE_REPLACE);
-    push.max_wait_ms = jobq__decode_int_in(in, 0, JOBQ__RECORD_NUMBER_MAX);
+    decode_push(in, &push);
     if (in->failed) {
         jobq__txn_fail_input(txn);
         return;

@@ -23,6 +23,9 @@ int jobq__deferred_encode_push(jobq__buf *out, const jobq_push *push);
 int jobq__deferred_encode_signal(jobq__buf *out, const char *id, const char *name,
                                  jobq_step_value value, int64_t token);
 
+/* Returns the unique key whose job a stored entry is going to replace, or an absent slice. */
+jobq_slice jobq__deferred_replaced_key(const jobq_journal_entry *entry);
+
 /* ---- in the coordinator ---------------------------------------------------------------------- */
 
 /* Returns how many of the entries one round may process: those before the first signal that follows

@@ -15,7 +15,7 @@ import pytest
 
 from clients import Database, open_database
 from conftest import Program, wait_for
-from jobqueue import DuplicateJob, Job, NotFound, Queue, Worker
+from jobqueue import DuplicateJob, Job, NotFound, Queue, StoreError, Worker
 from stores import STORES, fresh_store
 
 SERVERS = [store for store in ("postgres", "mariadb") if store in STORES]
@@ -225,6 +225,25 @@ def test_replacement_does_not_overtake_at_a_lock(db: Database, dsn: str, queue: 
     queue.push("a", "latest", unique="k", **REPLACE)
     release.join()
     assert drain(queue) == ["latest"]
+
+
+@on_servers
+def test_replacement_is_refused_rather_than_overwritten_by_an_older_one(
+    db: Database, dsn: str, queue: Queue
+) -> None:
+    """Rule C14. The lock on another job keeps the deferred push of "k" waiting."""
+    lock(db, dsn, queue.push("a", "locked", unique="locked", delay=60))
+    with closing(open_database(dsn)) as other:
+        view = queue.using(other.connection)
+        view.push("a", "blocked", unique="locked", delay=60, **REPLACE)
+        view.push("a", "older", unique="k", **REPLACE)
+        other.connection.commit()
+    with pytest.raises(StoreError, match='earlier push of the unique key "k"'):
+        queue.push("a", "newer", unique="k", **REPLACE)
+    queue.push("a", "unrelated", unique="other", **REPLACE)
+    db.connection.commit()
+    queue.push("a", "newer", unique="k", **REPLACE)
+    assert drain(queue) == ["unrelated", "newer"]
 
 
 def commit_slow_backlog(db: Database, dsn: str, queue: Queue) -> list[str]:
