@@ -88,6 +88,8 @@ nav:
       - Limits and fairness: guides/limits.md
       - Chains, batches and graphs: guides/flows.md
       - Durable steps: guides/steps.md
+      - Child jobs: guides/child-jobs.md
+      - Sagas: guides/sagas.md
       - Calling a language model: guides/language-models.md
       - Pools, weights and autoscaling: guides/scaling.md
       - The dashboard: guides/dashboard.md
@@ -101,7 +103,11 @@ nav:
       - Forking: guides/forking.md
       - asyncio: guides/asyncio.md
   - Frameworks:
-      - Laravel: frameworks/laravel.md
+      - Laravel:
+          - Configuring and running: frameworks/laravel.md
+          - Finding, retrying and cancelling jobs: frameworks/laravel-jobs.md
+          - Steps: frameworks/laravel-steps.md
+          - Differences from stock Laravel: frameworks/laravel-differences.md
       - Symfony: frameworks/symfony.md
       - Plain PHP: frameworks/php.md
       - Django: frameworks/django.md

@@ -9,7 +9,7 @@ from test_deleting import JOBS, locks
 from test_holds import DEDUPLICATED, OUTAGE, use_redis
 from test_new_application import app as new_app  # noqa: F401
 
-GUIDE = Path(__file__).resolve().parents[3] / "doc/frameworks/laravel.md"
+GUIDE = Path(__file__).resolve().parents[3] / "doc/frameworks/laravel-jobs.md"
 
 # due($id) is the number of minutes until a waiting job is due, or why it is dead.
 HELPERS = r"""

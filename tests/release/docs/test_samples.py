@@ -52,9 +52,10 @@ def test_every_command_is_in_a_code_fence():
 
 
 @pytest.mark.slow
-def test_the_guide_to_steps_passes_mypy(tmp_path):
+@pytest.mark.parametrize("guide", ["steps", "child-jobs", "sagas"])
+def test_the_guides_to_steps_pass_mypy(guide, tmp_path):
     pytest.importorskip("mypy")
-    for sample in samples_of(ROOT / "doc/guides/steps.md"):
+    for sample in samples_of(ROOT / f"doc/guides/{guide}.md"):
         if sample.language == "python" and not sample.skip_reason:
             context = "from jobqueue import *\nqueue: Queue\njob: Job\n"
             (tmp_path / f"line_{sample.line}.py").write_text(context + sample.code)

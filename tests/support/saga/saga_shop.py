@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Runs the saga of doc/guides/steps.md in an application, with the orders of saga_cases.py.
+"""Runs the saga of doc/guides/sagas.md in an application, with the orders of saga_cases.py.
 
 The handler is read from the guide. Only the type of its first parameter and the arguments that name
 the child job are adapted. Its shop() is in saga.php and saga.py. That function asks this process
@@ -28,7 +28,7 @@ from saga_cases import UNDO_OF, Fault, cases_without_timeouts, fault_cases, hang
 from jobqueue import NotFound, Queue, QueueError, State
 
 PHP_SAGA = Path(__file__).with_name("saga.php")
-GUIDE = Path(__file__).resolve().parents[3] / "doc/guides/steps.md"
+GUIDE = Path(__file__).resolve().parents[3] / "doc/guides/sagas.md"
 PROCESSES = 12
 HANG_SECONDS = 2
 REDELIVERY_SECONDS = 3
