@@ -46,17 +46,22 @@ def run_remaining_jobs(app, page):  # noqa: F811
     wait_until(is_empty, "empty queues")
 
 
-def remove_store(app, page, connection):  # noqa: F811
-    """Runs the page's commands, and returns the names that they have removed and left."""
-    kind = {"redis": "redis", "database": "sqlite"}[connection]
-    code = re.search(f"runs it on {kind}:.*?\n(.*?)```", section_of(page, "Going back"), re.S)[1]
-    prefix = app.artisan("config:show", "database.redis.options.prefix").split()[-1]
-    url = os.environ.get("REDIS_URL", "")
-    code = code.replace("redis://localhost:6379/0", url).replace("laravel-database-", prefix)
-    code = code.replace("database/database.sqlite", f"{app.storage}/app.db")
+def remove_store(app, connection):  # noqa: F811
+    """Runs the commands of removing.md, and returns the names that they have removed and left."""
+    section = section_of("removing", {"redis": "Redis", "database": "SQLite"}[connection])
+    blocks = re.findall(r"^```sh.*?\n(.*?)^```", section, re.S | re.M)
+    if connection == "redis":
+        url = os.environ["REDIS_URL"]
+        prefix = app.artisan(*re.search("`php artisan (.*?)`", section)[1].split()).split()[-1]
+        [code] = [block for block in blocks if "laravel-database-" in block]
+        code = code.replace("redis://localhost:6379/2", url).replace("laravel-database-", prefix)
+    else:
+        file = re.search(r"In Laravel,[^`]*`(.*?)`", section)[1]
+        file = file.replace("database/database.sqlite", f"{app.storage}/app.db")
+        code = blocks[0].replace("queue.db", file)
 
     def names():
-        if kind == "sqlite":
+        if connection == "database":
             return {file.name for file in app.storage.glob("app.db*")}
         scan = ["redis-cli", "-u", url, "--scan", "--pattern", f"*{prefix}*"]
         return set(subprocess.check_output(scan, text=True).split())
@@ -122,7 +127,7 @@ def test_no_job_is_lost_by_switching_and_back(app, monkeypatch, page, connection
     app.open_gate()
     before = app.notes()
     app.artisan("queue:retry", "all")
-    removed, left = remove_store(app, page, connection)
+    removed, left = remove_store(app, connection)
     assert removed and left and "jobqueue" not in str(left)
     app.artisan("queue:work", "--stop-when-empty", "--sleep=0")
     done = [note for note in before if not note.startswith("fails")] + app.notes()[len(before) :]

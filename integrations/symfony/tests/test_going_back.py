@@ -18,6 +18,7 @@ from test_guide import (  # noqa: F401
     stock_configuration,
 )
 
+REMOVING = SWITCHING.with_name("removing.md")
 LIST_NAMES = {
     "redis": "KEYS *",
     "postgres": """SELECT relname FROM pg_class WHERE relkind IN ('r', 'p', 'v') AND oid >= 16384
@@ -25,6 +26,8 @@ LIST_NAMES = {
     "mariadb": """SELECT table_name FROM information_schema.tables WHERE table_schema = database()
         UNION SELECT routine_name FROM information_schema.routines
         WHERE routine_schema = database()""",
+    "sqlite": """SELECT name FROM sqlite_master
+        WHERE type IN ('table', 'view') AND name NOT GLOB 'sqlite_*';""",
 }
 
 
@@ -68,8 +71,11 @@ class Store:
             "postgres": ("psql shop", self.client),
             "mariadb": ("mariadb shop", self.client),
             "redis": ("redis://localhost:6379", self.dsn),
+            "sqlite": ("database/database.sqlite", "var/app.db"),
         }[self.kind]
-        self.site.shell(find_block(example).replace(example, ours))
+        # Of several blocks with the example, the first is for the default schema or prefix.
+        commands = next(block for block in blocks("sh", REMOVING) if example in block)
+        self.site.shell(commands.strip().replace(example, ours))
 
 
 @pytest.fixture(params=["sqlite", "postgres", "mariadb", "redis"])
@@ -110,9 +116,8 @@ def test_going_back_loses_no_message_and_leaves_nothing_of_the_store(site, store
 
     store.deploy(stock_configuration())
     site.php.pop()  # the extension
-    if store.kind != "sqlite":  # The page leaves SQLite to removing.md.
-        store.remove()
-        assert store.names() == own_names
+    store.remove()
+    assert store.names() == own_names
     site.shell("php bin/console messenger:failed:retry --force")
     assert delivered(site) == ["delayed", "failed", "failing", "foreign", "new", "waiting"]
 

@@ -140,7 +140,7 @@ def test_cron_mails_each_problem_and_nothing_else(broker, monkeypatch):
 
 
 def test_going_back_runs_the_waiting_delayed_and_failed_tasks(broker, monkeypatch):
-    application, work, _, _, steps, _ = SAMPLES
+    application, work, _, _, steps = SAMPLES
     drain, retry, stats, shutdown = steps.splitlines()
     monkeypatch.setenv("JOBQUEUE_DSN", broker)  # both releases have the same environment
     Path("previous.py").write_text(application.replace("jobqueue.celery", "celery"))

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""The commands in doc/switching/ that remove a store leave exactly what was there before it.
+"""The commands of doc/switching/removing.md leave exactly what was there before the store.
 
-Such a block is marked with "not-run: test_removing.py runs it on DSN". The test creates the store
+Each block is marked with "not-run: test_removing.py runs it on DSN". The test creates the store
 of that DSN beside objects of an application that have similar names. The SQL database `shop` and
 the Redis server `localhost:6379` stand for those of the test.
 """
@@ -21,10 +21,9 @@ sys.path.append(str(ROOT / "python-ext" / "tests"))
 from stores import private_server
 
 MARK = "test_removing.py runs it on "
-PAGES = sorted(ROOT.glob("doc/switching/*.md"))
-REMOVALS = [
-    sample for page in PAGES for sample in samples_of(page) if sample.skip_reason.startswith(MARK)
-]
+PAGE = ROOT / "doc/switching/removing.md"
+SWITCHING_PAGES = sorted(set(PAGE.parent.glob("*.md")) - {PAGE})
+REMOVALS = list(samples_of(PAGE))
 TABLES = "".join(
     f"CREATE TABLE {name} (n int); INSERT INTO {name} VALUES (1);"
     for name in ("jobs", "jobqueue", "jobqueues", "jobqueuex_log", "my_jobqueue_notes")
@@ -60,14 +59,11 @@ def check_removal(dsn, code, directory, snapshot, **variables):
     assert snapshot() == before
 
 
-@pytest.mark.parametrize(
-    "page", [page for page in PAGES if page.name != "removing.md"], ids=lambda page: page.name
-)
+@pytest.mark.parametrize("page", SWITCHING_PAGES, ids=lambda page: page.name)
 def test_going_back_ends_with_removing_the_store(page):
     section = page.read_text().split("\n## Going back\n")[1].split("\n## ")[0]
-    assert "(removing.md" in section
-    assert section.rstrip().endswith("```")
-    assert MARK in re.findall(r"^ *```\w.*", section, re.M)[-1]
+    last_paragraph = section.rstrip().split("\n\n")[-1]
+    assert "(removing.md" in last_paragraph
 
 
 def test_every_removal_names_a_store_that_is_tested():
