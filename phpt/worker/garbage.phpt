@@ -34,7 +34,7 @@ foreach ($handlers as $name => $handler) {
     $queue->push($name, ['rows' => 'text']);
 }
 $jobs = new WeakMap();
-$worker->middleware(function (Job $job, mixed $payload, Closure $next) use ($jobs): mixed {
+$worker->middleware(function (Job $job, mixed $payload, callable $next) use ($jobs): mixed {
     $jobs[$job] = $job->name;
 
     return $next();

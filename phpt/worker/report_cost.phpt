@@ -15,7 +15,10 @@ $endings = [
     'empty' => fn(Job $job) => $job->reportCost(''),
     'string' => fn(Job $job) => $job->reportCost('2500'),
     'group only' => fn(Job $job) => $job->reportCost(10, groupOnly: true),
-    'throws' => fn(Job $job) => [$job->reportCost(10), throw new DomainException()],
+    'throws' => function (Job $job) {
+        $job->reportCost(10);
+        throw new DomainException();
+    },
     'throttled' => fn(Job $job) => $job->throttle(3600, allGroups: true),
 ];
 foreach (array_keys($endings) as $name) {

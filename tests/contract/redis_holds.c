@@ -9,7 +9,8 @@
 
 #include "contract/redis_coordination.h"
 
-enum { HOLD_MS = 300000, MINUTE_MS = 60000 };
+#define HOLD_MS INT64_C(300000)
+#define MINUTE_MS INT64_C(60000)
 
 static jobq_push held_item(const char *id)
 {

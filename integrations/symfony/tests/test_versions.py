@@ -259,8 +259,8 @@ def test_a_configured_pool_takes_patterns_and_a_fetch_size(site, has_extension):
 @needs_symfony_8("--no-reset=N")
 @pytest.mark.parametrize("has_extension", [True, False], ids=["configured", "fallback"])
 def test_the_reset_interval_of_a_configured_pool_and_of_the_fallback(
-    site, has_extension
-):  # noqa: F811
+    site, has_extension  # noqa: F811
+):
     if not has_extension:
         site.php.pop()
     write_shop(site, jobqueue="{pools: {main: {transports: [async], reset: 2}}}")

@@ -8,7 +8,8 @@
 
 #include "util/clock.h"
 
-enum { LEASE_MS = 30000, MINUTE_MS = 60000, DAY_MS = 86400000 };
+enum { LEASE_MS = 30000, DAY_MS = 86400000 };
+#define MINUTE_MS INT64_C(60000)
 
 typedef struct {
     server *server;

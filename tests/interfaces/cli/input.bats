@@ -114,6 +114,7 @@ BOM=$'\xef\xbb\xbf'
     push a --queue="Ada's mail"
     push b --queue="Ada's mail"
     run_jobqueue 0 jobs --state=ready --limit=1
+    # shellcheck disable=SC2154 # bats sets stderr
     eval "run_jobqueue 0 jobs --state=ready --limit=1 ${stderr##* use }"
     grep ' b ' stdout.txt
 }

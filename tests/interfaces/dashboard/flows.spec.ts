@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, type Dashboard } from "./support/dashboard";
-import { copies, type Site } from "./support/site";
+import { copies, type Job, type Site } from "./support/site";
 
 /** Jobs that append their id to a file at the start of each run. */
 function ledgerOf(site: Site) {
@@ -166,7 +166,7 @@ test.describe("cancelling a flow", () => {
 });
 
 test("a large flow lists its failed members first", async ({ ui, site }) => {
-    const members = copies(300, { name: "resize" });
+    const members: Job[] = copies(300, { name: "resize" });
     members[250] = members[280] = { name: "upload", payload: failing(site) };
     const flow = site.flow("batch", ...members);
     site.startWorker("default");

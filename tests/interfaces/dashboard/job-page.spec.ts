@@ -1,6 +1,7 @@
 // What a job's page shows, also after the job has left the store.
 import { renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 import type { Locator, Page } from "@playwright/test";
 import { expect, test, type Dashboard } from "./support/dashboard";
 import type { Site } from "./support/site";
@@ -168,7 +169,7 @@ test("the run that undid a job is not a failed attempt", async ({ ui, site }) =>
 });
 
 test("a dead job's attempt shortens paths as its error does", async ({ ui, site }) => {
-    const fail = `cannot parse ${join(import.meta.dirname, "support/prices.csv")}`;
+    const fail = `cannot parse ${fileURLToPath(new URL("support/prices.csv", import.meta.url))}`;
     const [id] = site.push({ name: "import", payload: { fail } });
     site.startWorker("default");
     await site.expectState(id, "dead");

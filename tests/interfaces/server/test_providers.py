@@ -103,7 +103,7 @@ def test_a_push_wakes_an_idle_worker(dsn: str, tmp_path: Path) -> None:
     with worker(dsn, tmp_path, "--sleep=3600", "--lease=3600"):
         for count in 1, 2, 3:
             run(dsn, "push", "mail")
-            wait_until(lambda: starts(tmp_path, "mail") == count)
+            wait_until(lambda count=count: starts(tmp_path, "mail") == count)
 
 
 @on("upstash")

@@ -9,7 +9,7 @@ use JobQueue\{Job, Queue, Worker};
 /* Returns the milliseconds of CPU time for encoding a map as JSON, and for pushing it to a store in memory. */
 function time_encoding(string $keys): array
 {
-    $map = array_flip(array_map(fn(int $i) => 'sku-' . ($i * 7919) % 100_003, range(0, $keys - 1)));
+    $map = array_flip(array_map(fn(int $i) => 'sku-' . ($i * 7919) % 100_003, range(0, (int) $keys - 1)));
     $cpu = function (): float {
         $r = getrusage();
         $seconds = $r['ru_utime.tv_sec'] + $r['ru_stime.tv_sec'];
@@ -41,7 +41,7 @@ function run_alone(string $dsn, string $kind, string $count): array
         $worker->stop();
     });
     match ($kind) {
-        'link' => $queue->chain([...jobs($count - 1), ['last', null, 'queue' => QUEUE]]),
+        'link' => $queue->chain([...jobs((int) $count - 1), ['last', null, 'queue' => QUEUE]]),
         'call' => $queue->push('parent', queue: QUEUE),
     };
     return ['code' => $worker->run([QUEUE])];

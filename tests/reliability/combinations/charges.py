@@ -66,7 +66,7 @@ def refund_of(run: Run, scope: Scope) -> int:
 def unused_admissions(history: History) -> Iterator[tuple[float, tuple[object, ...], Spec]]:
     """Yields a time, a key and the spec for each admission that may not have led to a run."""
     listings = sorted(history.events["waiting"] + history.events["idle"], key=lambda e: e["began"])
-    for listing, later in zip(listings, listings[1:] + listings[-1:]):
+    for listing, later in zip(listings, listings[1:] + listings[-1:], strict=True):
         at, still_waiting = listing["began"], {job["id"] for job in later["jobs"]}
         for job in listing["jobs"]:
             id, spec = job["id"], history.spec_of(job)

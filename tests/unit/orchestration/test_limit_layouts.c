@@ -14,8 +14,9 @@
 
 typedef enum { WITHOUT_QUOTA, WITH_QUOTA } layout;
 
-static const int64_t NOW_MS = INT64_C(1750000000000), TEN_YEARS_MS = INT64_C(315360000000);
-static const char SOURCE[] = "from the settings";
+#define NOW_MS INT64_C(1750000000000)
+#define TEN_YEARS_MS INT64_C(315360000000)
+#define SOURCE "from the settings"
 
 /* Treats `index` as a number with mixed bases, which enumerates all combinations of values. After
  * the last combination, taking all digits leaves it above 0. */

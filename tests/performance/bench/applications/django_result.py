@@ -27,7 +27,7 @@ settings.configure(
 )
 django.setup()
 
-from django_tasks import task
+from django_tasks import task  # noqa: E402 (it reads the settings)
 
 
 @task()
