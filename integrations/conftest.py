@@ -40,13 +40,3 @@ def override_problems(request, project):
     extension = f"-dextension={os.environ['JOBQUEUE_EXTENSION']}"
     script = ROOT / "integrations/overrides.php", project, request.path.parents[1] / "src"
     return subprocess.check_output([php, extension, *script], text=True).splitlines()
-
-
-@pytest.fixture
-def phpstan_status(request, project, tmp_path):
-    """The exit status of PHPStan with the adapter's phpstan.neon. It prints the errors."""
-    php = os.environ.get("TEST_PHP_EXECUTABLE", "php")
-    configuration = request.path.parents[1] / "phpstan.neon"
-    options = ["--no-progress", "--error-format=raw", "--memory-limit=1G", "-c", configuration]
-    command = [php, f"-dsys_temp_dir={tmp_path}", "vendor/bin/phpstan", "analyse", *options]
-    return subprocess.run(command, cwd=project).returncode

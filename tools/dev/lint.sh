@@ -1,42 +1,46 @@
 # SPDX-License-Identifier: MIT
-# ./dev lint runs the formatters in check mode and the quick linters, and ./dev analyze the slow static analysers.
-# ./dev format applies the formatters.
-# shellcheck shell=bash
+# ./dev lint runs the formatters in check mode, the quick linters and the type checkers, and ./dev analyze the slow static
+# analysers. ./dev format applies the formatters.
+# shellcheck shell=bash disable=SC1091
+
+. "$ROOT/tools/dev/types.sh"
+
+# linted PATHSPEC...: prints the matching files, committed or not, except those that the linters skip.
+linted() {
+    git ls-files --cached --others --exclude-standard -- "$@" | grep -vxFf tools/check/unlinted.txt -f <(git ls-files --deleted)
+}
+
+# linted_scripts INTERPRETER-PATTERN: the same for the programs that have no file extension.
+linted_scripts() { linted | grep -E '(^|/)[^./]+$' | xargs -d '\n' grep -IlzP -d skip "\A#!.*\b$1\n"; }
 
 c_files() {
     find "$ROOT"/{libjobqueue,cli,tests,php-ext,python-ext,examples,tools} -name '*.[ch]' ! -name '*_arginfo.h' | sort
-}
-shell_files() {
-    local file
-    for file in "$ROOT"/{dev,autogen.sh,.ci/run,examples/demo/run,phpt/run,tests/run-test} "$ROOT"/tools/{,*/,*/*/}* "$ROOT"/libjobqueue/*.sh; do
-        [ -f "$file" ] && { [[ $file == *.sh ]] || head -n 1 "$file" | grep -q '^#!.*sh$'; } && echo "$file"
-    done
 }
 
 python_files() { find "$ROOT"/{setup.py,python-ext,examples,integrations,tests,tools} -name '*.py' -o -name '*.pyi' | grep -v /build/ | sort; }
 
 php_files() { find "$ROOT"/{integrations,examples,tests/{performance,interfaces/{cli,dashboard},applications/{frameworks/job_data,interop},support/saga},tools} -type f -name '*.php' | grep -vE '/shop/(var|vendor)/|/polyfill-types|/(laravel|symfony)/(shared/|polyfill)|/composer/stubs/|\.blade\.php' | sort; }
 
+# Installs the packages of the current directory, unless they are up to date.
+npm_install() {
+    cmp -s package-lock.json node_modules/.installed ||
+        { npm ci --include=dev --ignore-scripts --no-audit --no-fund && cp package-lock.json node_modules/.installed; }
+}
+need_npm() { command -v npm >/dev/null || need_packages node; }
+
 # prettier_php --write|--check: package.json has the configuration. It is installed in the root, where editors find it.
 prettier_php() (
-    cd "$ROOT" || exit
-    if ! cmp -s package-lock.json node_modules/.installed; then
-        command -v npm >/dev/null || need_packages node
-        npm ci --include=dev --ignore-scripts --no-audit --no-fund && cp package-lock.json node_modules/.installed || exit
-    fi
-    php_files | xargs node_modules/.bin/prettier --cache --log-level=warn "$1"
+    cd "$ROOT" && npm_install && php_files | xargs node_modules/.bin/prettier --cache --log-level=warn "$1"
 )
 
 format() {
+    need_npm
     prettier_php --write
+    (cd "$ROOT/dashboard" && npm_install && npm run --silent format)
     c_files | xargs clang-format -i
     python_files | xargs black -q -l 100 -t py311
 }
 check_python_format() { python_files | xargs black --check -l 100 -t py311; }
-python_types() {
-    cd "$ROOT/examples/python" &&
-        MYPYPATH=$ROOT/python-ext/src:. "$PYTHON" -m mypy --strict --enable-incomplete-feature=Unpack --cache-dir "$BUILD/mypy" -p jobqueue -p shop
-}
 check_c_format() { c_files | xargs clang-format --dry-run -Werror; }
 
 # Comments and strings are wrapped by hand: the formatters leave them alone.
@@ -77,10 +81,16 @@ tidy() {
 # tidy_library FILES-PER-PROCESS [OPTION...]
 tidy_library() { find "$ROOT"/{libjobqueue,cli} -name '*.c' | tidy "$1" "$(lint_flags)" "${@:2}"; }
 
+tidy_tests() {
+    linted '*.c' ':!'{libjobqueue,cli,php-ext,python-ext} | sed "s|^|$ROOT/|" |
+        tidy 10 "$(lint_flags) -I$ROOT/tests -I$ROOT/tests/support" --checks='-clang-analyzer-*' \
+            --header-filter="$(linted '*.h' ':!'{libjobqueue,cli,php-ext,python-ext} | paste -sd '|')"
+}
+
 # tidy_extension DIRECTORY COMPILER-FLAGS
 tidy_extension() {
     find "$ROOT/$1" -name '*.c' | tidy 10 "-std=gnu11 -D_GNU_SOURCE -I$ROOT/$1 -I$ROOT/libjobqueue/include $2" \
-        --config-file="$ROOT/tools/check/extensions.clang-tidy"
+        --config-file="$ROOT/tools/check/extensions.clang-tidy" --checks='-clang-analyzer-*' --header-filter="^$ROOT/$1/"
 }
 
 # lint_step NAME COMMAND...: records a failure and continues
@@ -109,16 +119,21 @@ lint_with_tidy() {
     lint_step clang-tidy tidy_library 20 --checks='-clang-analyzer-*'
     lint_step tidy-php tidy_extension php-ext "$("$PHP_CONFIG" --includes)"
     lint_step tidy-python tidy_extension python-ext/src/_core "$(pkg-config --cflags python3)"
+    lint_step tidy-tests tidy_tests
     [ "$LINT_FAILED" = 0 ]
 }
 
 # shellcheck disable=SC2046 # word splitting is intended
 lint() {
-    local tidy_job
+    local tidy_job types_job
+    cd "$ROOT" || return
     prepare_lint
+    need_npm
     # Most other steps use only one processor.
     lint_with_tidy >"$BUILD/logs/lint-tidy-results.log" &
     tidy_job=$!
+    check_types >"$BUILD/logs/lint-types-results.log" &
+    types_job=$!
     lint_step generate "$ROOT/dev" generate --check
     lint_step check-includes "$ROOT/tools/check/includes"
     lint_step check-rules "$ROOT/tools/check/rules" --strict
@@ -128,17 +143,17 @@ lint() {
     lint_step markdown check_prose_width
     lint_step prettier prettier_php --check
     lint_step black check_python_format
-    lint_step mypy python_types
     if command -v micromamba >/dev/null; then
         install_linters
         local PATH=$BUILD/linters/bin:$PATH
     fi
     if command -v ruff >/dev/null; then
-        lint_step ruff ruff check --no-cache "$ROOT"
+        lint_step ruff ruff check --no-cache $(linted '*.py' '*.pyi') $(linted_scripts python3)
     else
         printf '%-16s not installed (Debian has no package); the Python code was not checked with it\n' ruff
     fi
-    lint_step shellcheck shellcheck -x -S warning $(shell_files)
+    lint_step shellcheck shellcheck -x -S warning $(linted '*.sh' '*.bash' '*.bats') $(linted_scripts '(ba)?sh')
+    lint_step luacheck luacheck --quiet --codes --no-color $(linted '*.lua')
     lint_step pinned-actions check_pinned_actions
     if command -v actionlint >/dev/null; then
         lint_step actionlint actionlint "$ROOT"/.github/workflows/*.yml
@@ -146,7 +161,8 @@ lint() {
         printf '%-16s not installed (Debian has no package); the workflows were not checked\n' actionlint
     fi
     wait "$tidy_job" || LINT_FAILED=$((LINT_FAILED + 1))
-    cat "$BUILD/logs/lint-tidy-results.log"
+    wait "$types_job" || LINT_FAILED=$((LINT_FAILED + 1))
+    cat "$BUILD"/logs/lint-{tidy,types}-results.log
     [ "$LINT_FAILED" = 0 ]
 }
 

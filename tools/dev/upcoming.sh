@@ -20,7 +20,7 @@ upcoming_php() {
     export JOBQUEUE_BUILD=$BUILD/upcoming/$1 JOBQUEUE_UPCOMING=$2 LARAVEL_VERSION=13 SYMFONY_VERSION=8
     mkdir -p "$JOBQUEUE_BUILD" &&
         matrix_step "$1: the branch is installed" "$LOG" "$tests/install-app" "$JOBQUEUE_BUILD" &&
-        upcoming_tests "$1" "$PYTHON" "$tests"/test_*.py -k 'not phpstan'
+        upcoming_tests "$1" "$PYTHON" "$tests"/test_*.py
 }
 
 # upcoming_python NAME ENVIRONMENT-FILE TEST-FILE...

@@ -243,11 +243,3 @@ def test_php_jobs_do_not_share_a_sentry_scope(peers, processes):
         (7, {"role": "worker", "tenant": "acme", "job.name": "tags", "job.tags": "a:1,b"}, 1),
         (None, {"role": "worker", "job.name": "throws", "job.tags": "-"}, 0),
     ]
-
-
-def test_the_composer_package_passes_phpstan(php, tmp_path):
-    executable, vendor = php[0], php[-1]
-    command = [executable, f"-dsys_temp_dir={tmp_path}", vendor / "bin/phpstan", "analyse"]
-    configuration = PEERS.parents[3] / "integrations/composer/phpstan.neon"
-    options = ["--no-progress", "--error-format=raw", "--memory-limit=1G", "-c", configuration]
-    subprocess.run([*command, *options], cwd=vendor.parent, check=True)

@@ -19,7 +19,6 @@ teardown() { [ -z "${server:-}" ] || kill "$server"; }
     output_matches '^OK \(3 tests'
 }
 
-# bats test_tags=slow
 @test "PHPStan knows the extension's classes from the Composer package alone" {
     PHP_INI_SCAN_DIR=${PHP_INI_SCAN_DIR%:*}: "$PHP" vendor/bin/phpstan --no-progress --memory-limit=1G
 }

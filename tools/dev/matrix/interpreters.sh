@@ -35,7 +35,7 @@ matrix_php() {
 # run_symfony_suite MAJOR_VERSION LOG: PHPStan checks the bundle against Symfony 7.4 only.
 run_symfony_suite() {
     SYMFONY_VERSION=$1 JOBQUEUE_TEST_STORES=sqlite matrix_step "symfony: the suite passes on Symfony $1" "$2" \
-        "$PYTHON" -B -m pytest -q -rfEs -p no:cacheprovider -p tests.selection integrations/symfony/tests -k 'not phpstan'
+        "$PYTHON" -B -m pytest -q -rfEs -p no:cacheprovider -p tests.selection integrations/symfony/tests
 }
 
 matrix_symfony() {

@@ -1,6 +1,0 @@
-# SPDX-License-Identifier: MIT
-"""PHPStan finds no errors in the bundle."""
-
-
-def test_phpstan(phpstan_status):
-    assert phpstan_status == 0
