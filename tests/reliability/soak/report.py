@@ -243,9 +243,8 @@ def main(directory, write):
         violations += [f"{store}: {violation}" for violation in found]
     loads = [load for series in samples.values() for _, load in series["machine", "load"]]
     summary = (
-        "A run of {minutes:g} minutes on {date}, at commit `{commit}`.\n".format_map(run)
-        + f"The machine had {run['cores']} cores and a median load average of"
-        + f" {median(loads or [0]):.1f}, including other work.\n\n{format_table(columns)}"
+        f"`./dev soak {run['minutes']:g}` on {run['cores']} cores, at a median load average of"
+        f" {median(loads or [0]):.1f}:\n\n{format_table(columns)}"
     )
     print("\n" + summary)
     if run["minutes"] < MIN_MINUTES_FOR_GROWTH:
