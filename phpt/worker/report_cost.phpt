@@ -4,7 +4,6 @@ A reported cost replaces the estimate (rule U15), and throttle() can pause all g
 jobqueue
 --FILE--
 <?php
-declare(strict_types=1);
 require __DIR__ . '/../_util/util.inc';
 use JobQueue\{Job, Queue, Worker};
 

@@ -90,7 +90,7 @@ tidy_tests() {
 # tidy_extension DIRECTORY COMPILER-FLAGS
 tidy_extension() {
     find "$ROOT/$1" -name '*.c' | tidy 10 "-std=gnu11 -D_GNU_SOURCE -I$ROOT/$1 -I$ROOT/libjobqueue/include $2" \
-        --config-file="$ROOT/tools/check/extensions.clang-tidy" --checks='-clang-analyzer-*' --header-filter="^$ROOT/$1/"
+        --config-file="$ROOT/tools/check/extensions.clang-tidy" --header-filter="^$ROOT/$1/"
 }
 
 # lint_step NAME COMMAND...: records a failure and continues

@@ -18,6 +18,7 @@ final class EverydaySite extends ProductionSite
 
     public function server(): Server
     {
+        assert($this->store instanceof Server);
         return $this->store;
     }
 

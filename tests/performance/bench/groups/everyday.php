@@ -16,10 +16,10 @@ final class Everyday extends Benchmark
     {
         $this->measureEncoding();
         if ($this->store instanceof Server) {
-            $this->measureLoneFlows();
-            $this->measureLaravel();
+            $this->measureLoneFlows($this->store);
+            $this->measureLaravel($this->store);
             $this->measureSymfony();
-            $this->measureDjango();
+            $this->measureDjango($this->store);
         }
         return $this->results();
     }
@@ -37,10 +37,10 @@ final class Everyday extends Benchmark
     }
 
     /* Subtracting a short flow from a long one removes the worker's start. Rounding removes its periodic calls. */
-    private function measureLoneFlows(): void
+    private function measureLoneFlows(Server $server): void
     {
         $this->log('everyday: lone flows');
-        $proxy = new Proxy($this->build, $this->store, 0);
+        $proxy = new Proxy($this->build, $server, 0);
         $this->call('await_workers', $dsn = $proxy->dsn($this->fresh()), 0); /* creates the schema */
         $trips = function (string $kind, int $count) use ($proxy, $dsn): int {
             $before = $proxy->roundTrips();
@@ -55,13 +55,13 @@ final class Everyday extends Benchmark
         $proxy->close();
     }
 
-    private function measureLaravel(): void
+    private function measureLaravel(Server $server): void
     {
         $sites = [];
         try {
             foreach (self::SIDES as $side) {
                 $this->log("everyday: Laravel, $side");
-                $sites[$side] = new EverydaySite($this->build, $this->store, $this->quick, $side);
+                $sites[$side] = new EverydaySite($this->build, $server, $this->quick, $side);
                 foreach ($sites[$side]->measureWorker($this->scaled(600)) as $name => $megabytes) {
                     $this->record("{$side}_$name", $megabytes);
                 }
@@ -108,9 +108,9 @@ final class Everyday extends Benchmark
         }
     }
 
-    private function measureDjango(): void
+    private function measureDjango(Server $server): void
     {
-        if (!($engine = ['postgres' => 'postgresql', 'mariadb' => 'mysql'][$this->store->name] ?? null)) {
+        if (!($engine = ['postgres' => 'postgresql', 'mariadb' => 'mysql'][$server->name] ?? null)) {
             return;
         }
         if (!is_file($interpreter = "$this->build/frameworks-django52/bin/python")) {
@@ -121,15 +121,15 @@ final class Everyday extends Benchmark
         $programs = [];
         try {
             foreach (self::SIDES as $side) {
-                $command = [...$script, $side, $engine, "{$this->store->port}"];
+                $command = [...$script, $side, $engine, "{$server->port}"];
                 $programs[$side] = new Subprocess($command, interactive: true);
                 $this->request($programs[$side], 'end'); /* waits for its migrations */
             }
-            $this->compareRequests('result', $programs, 'begin read end', array_fill_keys(self::SIDES, $this->store));
+            $this->compareRequests('result', $programs, 'begin read end', array_fill_keys(self::SIDES, $server));
             for ($i = 0; $i < ($this->quick ? 2 : 15); $i++) {
                 foreach ($programs as $side => $program) {
                     $this->request($program, 'begin');
-                    $this->record("{$side}_result_read", $this->timeRequests($program, 'read', 1, $this->store));
+                    $this->record("{$side}_result_read", $this->timeRequests($program, 'read', 1, $server));
                     $this->request($program, 'end');
                 }
             }

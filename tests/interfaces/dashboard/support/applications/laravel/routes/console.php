@@ -9,7 +9,7 @@ use Illuminate\Support\Facades\Schema;
 
 Artisan::command('shop:users', function (): void {
     foreach (['customer', 'support', 'admin'] as $name) {
-        User::create(['name' => $name, 'email' => "$name@example.com", 'password' => $name]);
+        User::query()->create(['name' => $name, 'email' => "$name@example.com", 'password' => $name]);
     }
 });
 
