@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "util/base64.h"
 
+#include <openssl/evp.h>
 #include <stdint.h>
 #include <string.h>
 
@@ -15,6 +16,7 @@ static size_t padding_length(const char *p, size_t n)
     return length;
 }
 
+/* EVP_DecodeBlock would accept "=" within the text, and unused bits that are not 0. */
 bool jobq__base64_decode(char *out, const char *p, size_t n, size_t *n_out)
 {
     const size_t padding = padding_length(p, n);
@@ -42,24 +44,14 @@ bool jobq__base64_decode(char *out, const char *p, size_t n, size_t *n_out)
 
 void jobq__base64_encode(char *out, const void *p, size_t n)
 {
-    const unsigned char *in = p;
-
-    for (size_t i = 0; i < n; i += 3) {
-        size_t have = n - i < 3 ? n - i : 3;
-        uint32_t bits = (uint32_t)in[i] << 16 | (have > 1 ? (uint32_t)in[i + 1] << 8 : 0) |
-                        (have > 2 ? in[i + 2] : 0);
-
-        /* 1, 2 or 3 bytes need 2, 3 or 4 digits of 6 bits. The rest of the group is padding. */
-        for (size_t k = 0; k < 4; k++)
-            *out++ = k <= have ? alphabet[(bits >> (18 - 6 * k)) & 63] : '=';
-    }
+    EVP_EncodeBlock((unsigned char *)out, p, (int)n);
 }
 
 void jobq__base64_add(jobq__buf *out, const void *p, size_t n)
 {
     const size_t length = jobq__base64_length(n);
 
-    if (length == 0 || !jobq__buf_reserve(out, length))
+    if (length == 0 || !jobq__buf_reserve(out, length + 1))
         return;
     jobq__base64_encode(out->p + out->n, p, n);
     out->n += length;

@@ -13,7 +13,7 @@ static inline size_t jobq__base64_length(size_t n)
     return (n + 2) / 3 * 4;
 }
 
-/* Writes jobq__base64_length(n) characters, without a NUL. */
+/* Writes jobq__base64_length(n) characters and a NUL. That length must fit in an int. */
 void jobq__base64_encode(char *out, const void *p, size_t n);
 void jobq__base64_add(jobq__buf *out, const void *p, size_t n);
 /* Returns false if the text is invalid. The result has *n_out bytes, at most `n`. `out` may be the

@@ -39,13 +39,13 @@ musl_python() {
 }
 
 # musl_libraries PREFIX: builds msgpack-c, and adapts Debian's static SQLite, which uses glibc's names for three functions.
-# The SHA-256 of its static libcrypto works unchanged.
+# The parts of its static libcrypto that we use need only __vfprintf_chk, which they call just before they abort.
 musl_libraries() (
     upstream_source "$1.build/msgpack" msgpack-c && cd "$1.build/msgpack" && "$1/bin/cc" -c source/src/*.c &&
         ar rcs "$1/lib/libmsgpackc.a" ./*.o &&
         objcopy --redefine-sym={fcntl64=fcntl,__memcpy_chk=memcpy,__memset_chk=memset} \
             "/usr/lib/$(cc -print-multiarch)/libsqlite3.a" "$1/lib/libsqlite3.a" &&
-        cp "/usr/lib/$(cc -print-multiarch)/libcrypto.a" "$1/lib/" &&
+        objcopy --redefine-sym=__vfprintf_chk=abort "/usr/lib/$(cc -print-multiarch)/libcrypto.a" "$1/lib/libcrypto.a" &&
         cp -R /usr/include/{,"$(cc -print-multiarch)"/}openssl "$1/include/" || return
     printf '%s\n' Name: Description: 'Version: 4' 'Libs: -lmsgpackc' >"$1/lib/pkgconfig/msgpack.pc"
     printf '%s\n' Name: Description: 'Version: 3.40' 'Libs: -lsqlite3 -Wl,--exclude-libs=ALL' >"$1/lib/pkgconfig/sqlite3.pc"

@@ -104,10 +104,12 @@ musl_prepare() (
         ar rcs libraries.a ./*.o
 )
 
-# Debian's static SQLite and SHA-256 work with musl, except for three glibc names of standard functions.
+# Debian's static SQLite, SHA-256 and base64 work with musl, except for glibc's names of standard functions. libcrypto
+# calls __vfprintf_chk only just before it aborts.
 musl_link() {
     musl-gcc -static "$@" "$BUILD/musl/libraries.a" "$(pkg-config --variable=libdir sqlite3)"/lib{sqlite3,crypto}.a \
-        -Wl,--defsym=fcntl64=fcntl,--defsym=__memcpy_chk=memcpy,--defsym=__memset_chk=memset
+        -Wl,--defsym=fcntl64=fcntl,--defsym=__memcpy_chk=memcpy,--defsym=__memset_chk=memset \
+        -Wl,--defsym=__vfprintf_chk=abort
 }
 
 musl_check_php_extension() {
