@@ -8,6 +8,7 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <netinet/in.h>
+#include <openssl/crypto.h>
 #include <string.h>
 #include <strings.h>
 #include <sys/socket.h>
@@ -48,7 +49,6 @@ bool jobq__access_has_token(const jobq__server *server, const char *authorizatio
 {
     static const char scheme[] = "Bearer ";
     char given[sizeof(server->token)] = "";
-    volatile unsigned char difference = 0;
 
     if (!authorization || strncasecmp(authorization, scheme, strlen(scheme)) != 0)
         return false;
@@ -56,9 +56,7 @@ bool jobq__access_has_token(const jobq__server *server, const char *authorizatio
     /* Compare in constant time. Both tokens are padded with NUL bytes to the same size, so the time
      * reveals neither a matching prefix nor the length. */
     memcpy(given, authorization, strnlen(authorization, sizeof(given)));
-    for (size_t i = 0; i < sizeof(given); i++)
-        difference |= (unsigned char)(given[i] ^ server->token[i]);
-    return difference == 0;
+    return CRYPTO_memcmp(given, server->token, sizeof(given)) == 0;
 }
 
 bool jobq__address_split(const char *address, char host_out[JOBQ__HOST_MAX + 1],
