@@ -14,18 +14,12 @@
 int jobq__mysql_format_queue_list(mysql_store *store, const jobq_slice *queues, size_t count,
                                   jobq_slice *list_out)
 {
-    static const char digits[] = "0123456789abcdef";
     jobq__buf list = {0};
 
     jobq__buf_adds(&list, "[\"");
     for (size_t i = 0; i < count; i++) {
-        const unsigned char *name = queues[i].p;
-
         jobq__buf_adds(&list, i ? "\",\"" : "");
-        for (size_t k = 0; k < queues[i].n; k++) {
-            jobq__buf_addc(&list, digits[name[k] >> 4]);
-            jobq__buf_addc(&list, digits[name[k] & 15]);
-        }
+        jobq__tx_add_hex(&list, queues[i]);
     }
     jobq__buf_adds(&list, "\"]");
     *list_out =
