@@ -84,6 +84,10 @@ def show_dashboard(queue: Queue) -> None:
     print("dashboard jobs:", sum(not job["payload_error"] for job in details))
     print("dashboard steps:", sum(get(f"jobs/{job['id']}/steps")["total"] for job in jobs))
     print("dashboard flows:", len([get(f"flows/{flow['id']}") for flow in get("flows")["flows"]]))
+    for flow in get("flows")["flows"]:
+        if flow["name"] == "compare":
+            members = get(f"flows/{flow['id']}")["members"]
+            print("dashboard keys of child jobs:", [member["key"] for member in members])
     print("dashboard schedules:", len(get("schedules")["schedules"]))
     print("dashboard groups of dead jobs:", len(get("dead/groups")["groups"]))
     print(
@@ -93,6 +97,19 @@ def show_dashboard(queue: Queue) -> None:
     print("dashboard metrics:", sorted(row["name"] for row in get("names")["names"]))
     for path in "workers", "newest", "queues/limited":
         get(path)
+
+
+def show_history(queue: Queue) -> None:
+    """Finds a summary by the digest of an argument. The stores of 0.1.0 do not have this job."""
+    for job in queue.jobs(state="done", arg="email=ada@example.com"):
+        print(f"history of {job.id}: group={job.group} {job.arguments}")
+
+
+def show_quotas(queue: Queue) -> None:
+    """The stores of 0.1.0 have no quotas of groups."""
+    for group in "budget:ada", "budget:bob":
+        if quota := queue.quota("default", group):
+            show(f"quota of {group}", quota, "quota used")
 
 
 def show_doctor(queue: Queue, dsn: str) -> None:
@@ -109,6 +126,7 @@ def run_workers(queue: Queue) -> None:
         ("limited: entry 1", "limited: entry 2"),
         ("limited: entry 2", "limited: entry 3"),
         ("crashed: predecessor", "crashed: successor"),
+        ("undo of trip: hotel", "default: after the undo"),
     ]:
         assert second not in ledger or first in ledger[: ledger.index(second)], ledger
     print(*sorted(ledger), sep="\n")
@@ -121,6 +139,7 @@ def drain(dsn: str) -> None:
     queue = Queue(dsn)
     show_store(queue)
     show_job(queue, "done")
+    show_history(queue)
     show_dashboard(queue)
     show_doctor(queue, dsn)
     print("push with a used unique key:", queue.push("note", "duplicate", unique="only"))
@@ -134,6 +153,7 @@ def drain(dsn: str) -> None:
     set_clock("02:40")
     run_workers(queue)
     print(*run_php(dsn, "drain"), sep="\n")
+    show_quotas(queue)
 
     print("\n== 06:40, workers run after a signal, a resume and the retries of failed jobs")
     set_clock("06:40")

@@ -5,6 +5,7 @@
  * The PHP side of fixture_app.py. Usage: fixture_app.php fill|drain DSN. Prints what its handlers do.
  */
 use JobQueue\{BigInt, Bytes, Job, Queue, StepFailed, Worker};
+use JobQueue\Internal\QueueInternals;
 
 function describe(mixed $value): string
 {
@@ -18,6 +19,16 @@ function describe(mixed $value): string
         is_string($value) => json_encode($value, JSON_UNESCAPED_UNICODE) ?: 'bytes ' . bin2hex($value),
         default => var_export($value, true),
     };
+}
+
+/** As the adapters dispatch inside a transaction (rule B15). Until its release, it is an ordinary delayed job. */
+function pushWithHold(Queue $queue): void
+{
+    $holdSeconds = QueueInternals::canHold($queue) ? 300 : 0;
+    $queue->push('note', 'released from its hold', id: 'held', delay: $holdSeconds);
+    if ($holdSeconds > 0) {
+        QueueInternals::releaseHolds($queue, 'default', ['held', $holdSeconds * 1000, 0, 0]);
+    }
 }
 
 [, $command, $dsn] = $argv;
@@ -59,5 +70,6 @@ if ($command === 'fill') {
     ];
     $queue->push('values', $values, id: 'php-values', queue: 'php');
     $queue->push('values', $values, id: 'php-values-for-python', queue: 'python');
+    pushWithHold($queue);
 }
 exit($status);

@@ -69,6 +69,15 @@ def typed(price: Decimal, day: date, untyped: dict[str, Any]) -> None:
     record(f"typed arguments: {price!r}, {day!r}, {untyped!r}")
 
 
+@task("greet", group="api_key")
+def greet(customer_id: str, email: str, api_key: str) -> None:
+    """Its summary keeps the id, a digest of the address, and nothing of the key."""
+
+
+def ask(job: Job, true_cost: int) -> None:
+    job.report_cost(true_cost)
+
+
 def fail_first(job: Job, text: str) -> None:
     """The exception is not raised, so that no stack trace puts paths into the store."""
     if job.enqueued_at.hour != datetime.now(UTC).hour:
@@ -128,11 +137,23 @@ def import_rows(job: Job, payload: None) -> None:
     job.step("rows", rows)
 
 
+def compare(job: Job, payload: None) -> None:
+    children = {"post": ("note", "by post"), "courier": ("note", "by courier", {"queue": "later"})}
+    record(f"step of compare: {job.call_all('quotes', children)}")
+
+
+def trip(job: Job, payload: None) -> None:
+    job.step(
+        "hotel", lambda: record("step of trip: hotel"), undo=lambda: record("undo of trip: hotel")
+    )
+    job.wait_for("payment")
+
+
 def new_worker(queue: Queue) -> Worker:
-    worker = Worker(queue, tasks=[typed], processes=0, output="quiet")
-    for handler in note, values, fail_first, collect, callback, periodic:
+    worker = Worker(queue, tasks=[typed, greet], processes=0, output="quiet")
+    for handler in note, values, ask, fail_first, collect, callback, periodic:
         worker.handle(handler.__name__, handler)
-    for workflow in order, approval, reminder, import_rows:
+    for workflow in order, approval, reminder, import_rows, compare, trip:
         worker.handle(workflow.__name__, workflow)
     worker.handle("note", lambda job, text: record(f"{job.queue}: {text} (handler 2)"), version=2)
     return worker
@@ -160,6 +181,9 @@ def add_started_work(queue: Queue) -> None:
 
     for name in "order", "approval", "reminder":
         queue.push(name, id=name)
+    queue.push("compare", id="compare")
+    queue.push("trip", id="trip", unique="trip")
+    greet.using(id="greeted").push(queue, "c-7", "ada@example.com", "not-a-real-key")
     queue.signal("order", "early", {"sent": "before the wait"})
     queue.signal("approval", "vote", "Ada")
 
@@ -188,6 +212,7 @@ def add_started_work(queue: Queue) -> None:
     queue.limit("default", "budget:*", quota=10, per=4 * HOUR)
     for n in 1, 2:
         queue.push("note", f"question {n}", id=f"question-{n}", group="budget:ada", cost=8)
+    queue.push("ask", 2, id="corrected", group="budget:bob", cost=8)
 
     queue.schedule("hourly", "periodic", cron="0 * * * *", missed="all", queue="periodic")
     queue.schedule("interval", "periodic", {"n": 1}, every=2 * HOUR, queue="periodic", priority=3)
@@ -208,6 +233,8 @@ def add_waiting_jobs(queue: Queue, dsn: str) -> None:
     queue.reschedule("question-2", priority=5)  # leaves a message in the journal
     queue.push("note", "unique", id="unique", unique="only")
     queue.cancel(queue.push("note", "cancelled", id="cancelled"))
+    queue.cancel("trip")  # its undo is pending, so the next push of its key is not merged
+    queue.push("note", "after the undo", id="after-undo", unique="trip")
     queue.set_capacity("paused", 1)
     queue.push("note", "paused", id="paused", queue="paused")
     queue.pause("paused")

@@ -27,7 +27,7 @@ def copy(source: Store, target: Store) -> None:
 
 
 def assert_drains_like_the_original(store: Store) -> None:
-    """Metrics are not copied, and the copy has already counted the killed worker's crash."""
+    """Metrics and history are not copied. The copy has already counted the worker's crash."""
     original, crashed = re.subn(
         r"(job (?:import|predecessor|entry-1): .* state=ready .*) available_at",
         r"\1 crashes=1 available_at",
@@ -35,7 +35,7 @@ def assert_drains_like_the_original(store: Store) -> None:
     )
     assert crashed == 3
     expected, actual = (
-        re.sub(r"dashboard metrics.*", "", text).splitlines()
+        re.sub(r"(dashboard metrics|history of).*\n", "", text).splitlines()
         for text in (original, store.run_script("drain.py"))
     )
     assert actual == expected
