@@ -1634,7 +1634,8 @@ final class Queue implements QueueInterface
 
 /**
  * The methods of Queue with which application code pushes jobs and follows them. Depend on it to
- * allow a mock or a decorator, such as OpenTelemetry\TracedQueue. Queue documents each method.
+ * allow a mock or OpenTelemetry\TracedQueue. Do not implement it, because it gains methods. Queue
+ * documents each method.
  *
  * @since 0.1
  */
