@@ -81,16 +81,18 @@ tidy() {
 # tidy_library FILES-PER-PROCESS [OPTION...]
 tidy_library() { find "$ROOT"/{libjobqueue,cli} -name '*.c' | tidy "$1" "$(lint_flags)" "${@:2}"; }
 
+header_filter() { linted "$@" | paste -sd '|'; }
+
 tidy_tests() {
     linted '*.c' ':!'{libjobqueue,cli,php-ext,python-ext} | sed "s|^|$ROOT/|" |
         tidy 10 "$(lint_flags) -I$ROOT/tests -I$ROOT/tests/support" --checks='-clang-analyzer-*' \
-            --header-filter="$(linted '*.h' ':!'{libjobqueue,cli,php-ext,python-ext} | paste -sd '|')"
+            --header-filter="$(header_filter '*.h' ':!'{libjobqueue,cli,php-ext,python-ext})"
 }
 
 # tidy_extension DIRECTORY COMPILER-FLAGS
 tidy_extension() {
     find "$ROOT/$1" -name '*.c' | tidy 10 "-std=gnu11 -D_GNU_SOURCE -I$ROOT/$1 -I$ROOT/libjobqueue/include $2" \
-        --config-file="$ROOT/tools/check/extensions.clang-tidy" --header-filter="^$ROOT/$1/"
+        --config-file="$ROOT/tools/check/extensions.clang-tidy" --header-filter="$(header_filter "$1/*.h" ':!*_arginfo.h')"
 }
 
 # lint_step NAME COMMAND...: records a failure and continues
@@ -101,7 +103,7 @@ lint_step() {
         printf '%-16s ok\n' "$name"
     else
         printf '%-16s FAILED (%s)\n' "$name" "$log"
-        tail -n 20 "$log" | sed 's/^/    /'
+        grep -v ' generated\.$' "$log" | tail -n 20 | sed 's/^/    /'
         LINT_FAILED=$((LINT_FAILED + 1))
     fi
 }

@@ -15,11 +15,11 @@ final class Everyday extends Benchmark
     public function run(): array
     {
         $this->measureEncoding();
-        if ($this->store instanceof Server) {
-            $this->measureLoneFlows($this->store);
-            $this->measureLaravel($this->store);
+        if (($server = $this->store) instanceof Server) {
+            $this->measureLoneFlows($server);
+            $this->measureLaravel($server);
             $this->measureSymfony();
-            $this->measureDjango($this->store);
+            $this->measureDjango($server);
         }
         return $this->results();
     }
