@@ -119,9 +119,13 @@ static void test_running_worker_rescues_nothing_after_a_step(void **state)
     reserve_for_owner(f, SHORT_LEASE_MS);
     pool_start(&f->other, "processes=2");
     pool_push(&f->other, "noop", 0, NULL);
-    wait_until(pool_ledger_count(&f->other, "end noop") == 1);
+    wait_until(jobq_job_extend(f->job) < 0 || pool_ledger_count(&f->other, "end noop") == 1);
     started_ms = jobq__clock_mono_ms();
-    wait_until(jobq_job_extend(f->job) < 0 || jobq__clock_mono_ms() - started_ms > SHORT_LEASE_MS);
+    /* The worker runs maintenance whenever the lease that it last saw would end. The step must fall
+     * between two runs, because rule C12 does not cover one during a run. */
+    wait_until(jobq_job_extend(f->job) < 0 ||
+               jobq__clock_mono_ms() - started_ms > SHORT_LEASE_MS * 3 / 2);
+    assert_ok(jobq_job_extend(f->job));
 
     server_shift(f->server, MINUTE_MS);
     pool_push(&f->other, "noop", 0, "delay=0.2"); /* only maintenance makes it ready */
