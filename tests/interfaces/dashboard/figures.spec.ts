@@ -13,7 +13,7 @@ async function readLegends(ui: Dashboard): Promise<Record<string, Legends>> {
         const found: Record<string, Record<string, string>> = {};
         const { left, top, width } = element.getBoundingClientRect();
         const STEPS = 200; // more than any chart has points
-        for (let i = 1; i < STEPS; i++) {
+        for (let i = 0.5; i < STEPS; i++) {
             const position = { clientX: left + (width * i) / STEPS, clientY: top + 20 };
             element.dispatchEvent(new MouseEvent("mousemove", { ...position, movementX: 1 }));
             await new Promise(requestAnimationFrame);
