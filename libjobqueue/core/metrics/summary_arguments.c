@@ -223,5 +223,8 @@ jobq_slice jobq__summary_arguments(const jobq__header *header, jobq_slice body, 
         copy.ids_to_skip = copy.count;
         run_pass(&copy, OTHERS, header, body);
     }
-    return scratch->failed ? (jobq_slice){0} : finish_map(&copy);
+    if (scratch->failed) {
+        return (jobq_slice){0};
+    }
+    return finish_map(&copy);
 }
