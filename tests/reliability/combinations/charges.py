@@ -13,6 +13,8 @@ from workload import cost_of, group_of, matches
 # Whose quota is meant: a queue's name, and one of its groups or None for the whole queue.
 Scope = tuple[str, str | None]
 Spec = dict[str, Any]
+# An admission's time, a key that identifies it, and the spec of its job.
+Admission = tuple[float, tuple[object, ...], Spec]
 
 
 def scopes_of(spec: Spec) -> set[Scope]:
@@ -63,9 +65,27 @@ def refund_of(run: Run, scope: Scope) -> int:
     return max(0, int(cost_of(run.spec)) - least_cost(run, scope))
 
 
-def unused_admissions(history: History) -> Iterator[tuple[float, tuple[object, ...], Spec]]:
-    """Yields a time, a key and the spec for each admission that may not have led to a run."""
+def fetches_without_run(history: History, listings: list[dict[str, Any]]) -> Iterator[Admission]:
+    """Yields the admissions of jobs that a worker then fetched and put back, for example because a
+    more urgent job had arrived (rule U10), or because a cancellation left undos to run."""
+    previous: dict[str, tuple[float, str, int]] = {}
+    for listing in listings:
+        at = listing["began"]
+        for job in listing["jobs"]:
+            id, spec = job["id"], history.spec_of(job)
+            since, state, deliveries = previous.get(id, (0, "ready", 0))
+            previous[id] = at, job["state"], job["deliveries"]
+            runs = sum(since < run.started < at for run in history.runs_by_id[id])
+            # Without a group, a job is blocked by a fetch of its own each time it becomes due.
+            blockings = 0 if "group" in spec["options"] else runs + (state != "blocked")
+            for n in range(job["deliveries"] - deliveries - runs - blockings):
+                yield at, (id, "put back", at, n), spec
+
+
+def unused_admissions(history: History) -> Iterator[Admission]:
+    """Yields each admission that may not have led to a run."""
     listings = sorted(history.events["waiting"] + history.events["idle"], key=lambda e: e["began"])
+    yield from fetches_without_run(history, listings)
     for listing, later in zip(listings, listings[1:] + listings[-1:], strict=True):
         at, still_waiting = listing["began"], {job["id"] for job in later["jobs"]}
         for job in listing["jobs"]:
@@ -115,7 +135,7 @@ class Charges:
                 total += cost_of(run.spec) - refund
         return total
 
-    def most(self, unused: list[tuple[float, tuple[object, ...], Spec]]) -> int:
+    def most(self, unused: list[Admission]) -> int:
         """Returns an upper bound. `unused` is the result of unused_admissions()."""
         costs = {
             key: int(cost_of(spec))

@@ -198,6 +198,11 @@ SCENARIOS = {
         *(push(token, **SHOP, cost=60) for token in "wxyz"),
         *(work(), quota(130, group="shop:*"), work(), ("remove_limit", {"pick": 0}), work()),
     ],
+    "overtaken_admission": [  # the chain's second member is more urgent than the admitted job
+        *(limit({"concurrency": 1}), quota(200, group="shop:*"), push("v", **SHOP), chain()),
+        *(push(token, group=f"shop:{n}", cost=60) for n, token in enumerate("wxyz", 2)),
+        work(),
+    ],
     "ended_charges": [quota(100, per=0.05, group="shop:*"), push("x", **SHOP, cost=60)],
     "lower_report": [
         *(quota(100), quota(100, group="shop:*")),
