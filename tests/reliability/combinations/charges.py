@@ -13,6 +13,7 @@ from workload import cost_of, group_of, matches
 # Whose quota is meant: a queue's name, and one of its groups or None for the whole queue.
 Scope = tuple[str, str | None]
 Spec = dict[str, Any]
+Listing = dict[str, Any]
 # An admission's time, a key that identifies it, and the spec of its job.
 Admission = tuple[float, tuple[object, ...], Spec]
 
@@ -65,29 +66,40 @@ def refund_of(run: Run, scope: Scope) -> int:
     return max(0, int(cost_of(run.spec)) - least_cost(run, scope))
 
 
-def fetches_without_run(history: History, listings: list[dict[str, Any]]) -> Iterator[Admission]:
-    """Yields the admissions of jobs that a worker then fetched and put back, for example because a
-    more urgent job had arrived (rule U10), or because a cancellation left undos to run."""
-    previous: dict[str, tuple[float, str, int]] = {}
-    for listing in listings:
-        at = listing["began"]
-        for job in listing["jobs"]:
-            id, spec = job["id"], history.spec_of(job)
-            since, state, deliveries = previous.get(id, (0, "ready", 0))
-            previous[id] = at, job["state"], job["deliveries"]
-            runs = sum(since < run.started < at for run in history.runs_by_id[id])
-            # Without a group, a job is blocked by a fetch of its own each time it becomes due.
-            blockings = 0 if "group" in spec["options"] else runs + (state != "blocked")
-            for n in range(job["deliveries"] - deliveries - runs - blockings):
-                yield at, (id, "put back", at, n), spec
+def may_be_urgent(history: History, spec: Spec) -> bool:
+    """Whether a fetch of this job can revoke the admissions of others (rule U10)."""
+    was_raised = any(
+        change.priority
+        for (_, token), changes in history.changes.items()
+        if token == spec["token"]
+        for change in changes
+    )
+    return (was_raised or bool(spec["options"].get("priority"))) and "group" not in spec["options"]
+
+
+def overtaken_admissions(history: History, listing: Listing, later: Listing) -> Iterator[Admission]:
+    """Each fetch of an urgent job between two listings may have revoked one admission. The
+    candidates for it share a key."""
+    at, until = listing["began"], later["began"]
+    deliveries = {job["id"]: job["deliveries"] for job in listing["jobs"]}
+    fetched = [run.spec for run in history.runs if at < run.started < until]
+    fetched += [
+        history.spec_of(job)
+        for job in later["jobs"]
+        if job["deliveries"] > deliveries.get(job["id"], 0)
+    ]
+    for n, urgent in enumerate(spec for spec in fetched if may_be_urgent(history, spec)):
+        for job in listing["jobs"] + later["jobs"]:
+            if job["queue"] == urgent["options"]["queue"]:
+                yield until, ("overtaken", until, n), history.spec_of(job)
 
 
 def unused_admissions(history: History) -> Iterator[Admission]:
     """Yields each admission that may not have led to a run."""
     listings = sorted(history.events["waiting"] + history.events["idle"], key=lambda e: e["began"])
-    yield from fetches_without_run(history, listings)
     for listing, later in zip(listings, listings[1:] + listings[-1:], strict=True):
-        at, still_waiting = listing["began"], {job["id"] for job in later["jobs"]}
+        yield from overtaken_admissions(history, listing, later)
+        at, requests = listing["began"], {job["id"]: job["cancel"] for job in later["jobs"]}
         for job in listing["jobs"]:
             id, spec = job["id"], history.spec_of(job)
             if job["state"] == "ready" and ("group" in spec["options"] or job["deliveries"]):
@@ -96,7 +108,9 @@ def unused_admissions(history: History) -> Iterator[Admission]:
             if "parent" in spec and history.may_have(["retry"], job["token"], before=at):
                 yield from ((at, (id, "postponed", n), spec) for n in range(job["deliveries"]))
             # A worker can admit a job and then cancel it, also for its parent or its flow.
-            if id not in still_waiting and (job["cancel"] or {"parent", "flow"} & spec.keys()):
+            # A job with undos then waits again, without the request.
+            has_left = id not in requests and {"parent", "flow"} & spec.keys()
+            if has_left or job["cancel"] and not requests.get(id):
                 if not any(at < run.started < later["began"] for run in history.runs_by_id[id]):
                     yield at, (id, "cancelled", at), spec
 
@@ -112,7 +126,18 @@ class Charges:
         last_without = max(set(changes) - set(with_quota), default=0)
         # A changed quota inherits the charges. A group may even keep those of a removed one.
         self.kept_since = min(time for time in with_quota if time > last_without)
-        self.may_be_kept_since = with_quota[0] if scope[1] else self.kept_since
+        dropped_at = 0 if scope[1] else self.last_dropped(with_quota)
+        self.may_be_kept_since = min(time for time in with_quota if time > dropped_at)
+
+    def last_dropped(self, with_quota: list[float]) -> float:
+        """Returns when a worker last found the queue without a quota, which drops its charges."""
+        starts = [
+            run.started
+            for run in self.runs
+            if not quota_at(self.history, self.scope, run.started)
+            if not any(run.started < time < self.corrected_by(run) for time in with_quota)
+        ]
+        return max(starts, default=0)
 
     def corrected_by(self, run: Run) -> float:
         """A worker that finds no job has applied the corrections of all earlier runs."""
@@ -137,11 +162,10 @@ class Charges:
 
     def most(self, unused: list[Admission]) -> int:
         """Returns an upper bound. `unused` is the result of unused_admissions()."""
-        costs = {
-            key: int(cost_of(spec))
-            for at, key, spec in unused
-            if self.may_be_kept_since < at <= self.at and self.scope in scopes_of(spec)
-        }
+        costs: dict[tuple[object, ...], int] = {}
+        for at, key, spec in unused:
+            if self.may_be_kept_since < at <= self.at and self.scope in scopes_of(spec):
+                costs[key] = max(costs.get(key, 0), int(cost_of(spec)))
         total = sum(costs.values())
         for run in self.runs:
             estimate, corrected = cost_of(run.spec), corrected_cost(run, self.scope)

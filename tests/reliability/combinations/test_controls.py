@@ -203,6 +203,10 @@ SCENARIOS = {
         *(push(token, group=f"shop:{n}", cost=60) for n, token in enumerate("wxyz", 2)),
         work(),
     ],
+    "quota_set_again": [  # no worker sees the queue without its quota
+        *(quota(100), push("x", cost=60), work()),
+        *(("remove_limit", {"pick": 0}), quota(200), work()),
+    ],
     "ended_charges": [quota(100, per=0.05, group="shop:*"), push("x", **SHOP, cost=60)],
     "lower_report": [
         *(quota(100), quota(100, group="shop:*")),
@@ -249,6 +253,12 @@ SCENARIOS = {
         limit({"concurrency": 1}, group="shop:*"),
         *(push(f"other{n}", priority=5) for n in range(6)),
         *(push("x", group="shop:1"), work(2), push("urgent", **SHOP, priority=9), work()),
+    ],
+    "urgent_among_groups": [
+        *(pause(name="sync"), push("urgent", "sync", priority=9), work()),
+        *(push(f"grouped{n}", group=f"shop:{n}", priority=9) for n in range(1, 10)),
+        *(push(f"ready{n}") for n in range(9)),
+        *(("resume", {"pick": 0}), work()),
     ],
     "shared_slot": [
         limit({"concurrency": 1}, name="mail"),

@@ -234,6 +234,19 @@ def count_removed_admissions(history, waiting, since):
     return len(admitted - started - {waiting.token}) + readmitted
 
 
+def count_earlier_admissions(history, waiting, since):
+    """A blocked job without a group waits for the admissions of jobs that are at least as urgent.
+    One ready job can start for each of those (rule U2)."""
+    if not may_need_admission(history, waiting):
+        return 0
+    return sum(
+        priority(history, run) >= priority(history, waiting) and may_need_admission(history, run)
+        for run in history.runs
+        if since < run.started < waiting.started
+        and run.spec["options"]["queue"] == waiting.spec["options"]["queue"]
+    )
+
+
 def check_priority(history):
     """A job that could start does not wait behind less urgent ones (rules C1, U2, U10).
 
@@ -246,7 +259,9 @@ def check_priority(history):
         runs, group = overtakers(history, waiting, since), group_of(waiting.spec)
         less_urgent = [run for run in runs if priority(history, run) < priority(history, waiting)]
         if "group" not in waiting.spec["options"]:
-            yield judge_overtakers(history, waiting, less_urgent)
+            ready = [run for run in less_urgent if "group" not in run.spec["options"]]
+            allowed = ready[: count_earlier_admissions(history, waiting, since)]
+            yield judge_overtakers(history, waiting, [r for r in less_urgent if r not in allowed])
             continue
         own = [run for run in less_urgent if group_of(run.spec) == group]
         yield judge_overtakers(history, waiting, own)
