@@ -96,6 +96,10 @@ def overtaken_admissions(history: History, listing: Listing, later: Listing) -> 
 
 def unused_admissions(history: History) -> Iterator[Admission]:
     """Yields each admission that may not have led to a run."""
+    # A job that is cancelled while it runs can be admitted again before any listing shows it.
+    for run in history.runs:
+        if history.may_have(["cancel"], run.token, run.started, run.ended):
+            yield run.ended, (run.id, "cancelled", run.ended), run.spec
     listings = sorted(history.events["waiting"] + history.events["idle"], key=lambda e: e["began"])
     for listing, later in zip(listings, listings[1:] + listings[-1:], strict=True):
         yield from overtaken_admissions(history, listing, later)

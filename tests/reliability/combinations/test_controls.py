@@ -207,6 +207,11 @@ SCENARIOS = {
         *(quota(100), push("x", cost=60), work()),
         *(("remove_limit", {"pick": 0}), quota(200), work()),
     ],
+    "cancelled_before_suspension": [
+        quota(200, group="shop:*"),
+        push("x", does={"steps": [WAIT]}, **SHOP, cost=60),
+        *(("work", {"count": None, "meanwhile": [CANCEL]}), work()),
+    ],
     "ended_charges": [quota(100, per=0.05, group="shop:*"), push("x", **SHOP, cost=60)],
     "lower_report": [
         *(quota(100), quota(100, group="shop:*")),
