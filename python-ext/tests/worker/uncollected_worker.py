@@ -55,7 +55,8 @@ HANDLERS += refuse_async, fail_step_async, undo_async, call_async
 
 
 def count_jobs(event: object) -> None:
-    print("jobs:", sum(type(each) is Job for each in gc.get_objects()))
+    count = sum(type(each) is Job for each in gc.get_objects())
+    sys.stdout.write(f"jobs: {count}\n")  # an unbuffered print() makes several writes
 
 
 if __name__ == "__main__":
