@@ -44,13 +44,20 @@ static bool is_requested_already(const jobq__action_run *run, const jobq_record 
            job->cancel >= (run->action->hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT);
 }
 
+static bool has_escaped(const cancellation *cancel, size_t i)
+{
+    const int result = cancel->params[i].result;
+
+    return result == JOBQ_ENOTFOUND ||
+           (result == JOBQ_STILL_RESERVED && !selects_reserved(cancel->run));
+}
+
 static void report_result(cancellation *cancel, size_t i)
 {
     jobq__action_run *run = cancel->run;
-    const int result = cancel->params[i].result;
-    const bool is_reserved = result == JOBQ_STILL_RESERVED;
+    const bool is_reserved = cancel->params[i].result == JOBQ_STILL_RESERVED;
 
-    if (result == JOBQ_ENOTFOUND || (is_reserved && !selects_reserved(run)))
+    if (has_escaped(cancel, i))
         jobq__pass_postpone(&cancel->passes, cancel->jobs[i]);
     else if (cancel->was_reported[i])
         return;
@@ -99,10 +106,30 @@ static int append_job(cancellation *cancel, const jobq_record *job)
         cancel->params[i].result = job->state == JOBQ_RESERVED ? JOBQ_STILL_RESERVED : 0;
         return 0;
     }
-    /* The children go first, so that one in this batch counts as cancelled with its parent. */
-    jobq__pass_detach(&cancel->passes, job);
     return jobq__cancel_prepare(job, run->queue->conf->s.keep_dead_ms, &cancel->arena,
                                 &cancel->params[i]);
+}
+
+/* Cancels a job with child jobs, and then those. It passes the batch, so that a child in the batch
+ * counts as cancelled with its parent. */
+static int cancel_parent(cancellation *cancel, const jobq_record *job, jobq__open_calls *calls)
+{
+    jobq_queue *queue = cancel->run->queue;
+    int rc = append_job(cancel, job);
+    const size_t i = --cancel->count;
+
+    if (rc == 0)
+        rc =
+            jobq__count_if_failed(queue, jobq__cancel_execute(queue->store, &cancel->params[i], 1));
+    jobq__pass_end_calls(&cancel->passes, calls, rc < 0 || has_escaped(cancel, i));
+    if (rc < 0)
+        return rc;
+    report_result(cancel, i);
+    if (cancel->count > 0)
+        return flush_batch(cancel);
+    cancel->bytes = 0;
+    jobq__arena_reset(&cancel->arena);
+    return jobq__action_progress(cancel->run);
 }
 
 /* A job could run and gain an undo while the batch fills. The store guards against that if the job
@@ -111,8 +138,11 @@ static int append_job(cancellation *cancel, const jobq_record *job)
 static int add_to_batch(cancellation *cancel, const jobq_record *job)
 {
     const bool is_guarded = !job->has_attachments;
+    jobq__open_calls calls;
     int rc = 0;
 
+    if (!cancel->run->action->dry_run && jobq__pass_detach(&cancel->passes, job, &calls))
+        return cancel_parent(cancel, job, &calls);
     if (!cancel->run->action->dry_run && cancel->params[0].skip_with_attachments != is_guarded)
         rc = flush_batch(cancel);
     rc = rc < 0 ? rc : append_job(cancel, job);
@@ -130,10 +160,14 @@ static int request_undos(cancellation *cancel, const jobq_record *record, bool i
     int rc = JOBQ__UNDO_REQUESTED;
 
     if (!run->action->dry_run) {
-        if (!is_repeated || run->targets)
-            jobq__pass_detach(&cancel->passes, record);
+        jobq__open_calls calls;
+        const bool has_children =
+            (!is_repeated || run->targets) && jobq__pass_detach(&cancel->passes, record, &calls);
+
         rc = jobq__cancel_by_undoing(run->queue->store, record, run->action->hard,
                                      /* no_wait */ !run->targets);
+        if (has_children)
+            jobq__pass_end_calls(&cancel->passes, &calls, rc < 0 || rc == JOBQ__UNDO_NOT_NEEDED);
     }
     if (rc == JOBQ_EBUSY || rc == JOBQ__UNDO_NOT_NEEDED)
         jobq__pass_postpone(&cancel->passes, job);

@@ -303,6 +303,17 @@ static int add_to_batch(deletion *d, const jobq_record *job)
     return rc;
 }
 
+/* Deletes a job with child jobs at once, and then cancels those. */
+static int delete_parent(deletion *d, const jobq_record *job, jobq__open_calls *calls)
+{
+    const deletion_item *item = &d->items[d->count];
+    int rc = add_to_batch(d, job);
+
+    rc = rc < 0 ? rc : flush_batch(d);
+    jobq__pass_end_calls(&d->passes, calls, !item->has_result || !is_deleted(item));
+    return rc;
+}
+
 static int visit_reserved(deletion *d, const jobq_record *job)
 {
     if (d->run->selection.states & JOBQ__ONLY_RESERVED)
@@ -315,6 +326,7 @@ static int visit_waiting_or_dead(deletion *d, const jobq_record *job)
 {
     jobq_batch attachments = {0};
     jobq__undos undos = {0};
+    jobq__open_calls calls;
     int rc = 0;
 
     if (!d->run->action->without_undo)
@@ -328,8 +340,8 @@ static int visit_waiting_or_dead(deletion *d, const jobq_record *job)
                         "effects with \"jobqueue delete ID --without-undo\"");
         return 0;
     }
-    if (!d->run->action->dry_run)
-        jobq__pass_detach(&d->passes, job);
+    if (!d->run->action->dry_run && jobq__pass_detach(&d->passes, job, &calls))
+        return delete_parent(d, job, &calls);
     return add_to_batch(d, job);
 }
 

@@ -19,7 +19,6 @@
 #include "core/control/workers.h"
 #include "core/queue.h"
 #include "orchestration/coordinator/catch_up.h"
-#include "orchestration/flows/parent.h"
 #include "util/clock.h"
 #include "util/os/fd.h"
 #include "util/str.h"
@@ -77,18 +76,25 @@ void jobq__pass_postpone(jobq__passes *passes, jobq_action_job job)
                           "a transaction has locked it, or it has just changed; repeat this");
 }
 
-void jobq__pass_detach(jobq__passes *passes, const jobq_record *job)
+bool jobq__pass_detach(jobq__passes *passes, const jobq_record *job, jobq__open_calls *calls_out)
 {
-    const jobq__action_run *run = passes->run;
     const jobq__cancelled_job parent = jobq__cancelled_job_of(job);
-    const bool had_children =
+    const bool has_children =
         job->has_attachments &&
-        jobq__withdraw_all_calls(run->queue->store, &parent, job->id, run->action->hard);
+        jobq__open_calls_read(passes->run->queue->store, &parent, job->id, calls_out);
     jobq__buf *queues = &passes->flow_queues;
 
-    if ((had_children || job->journaled) &&
+    if ((has_children || job->journaled) &&
         !jobq__lines_contain(jobq__slice(queues->p, queues->n), job->queue.p, job->queue.n))
         jobq__buf_addf(queues, "%s\n", parent.queue);
+    return has_children;
+}
+
+void jobq__pass_end_calls(const jobq__passes *passes, jobq__open_calls *calls, bool has_escaped)
+{
+    if (!has_escaped)
+        jobq__open_calls_withdraw(passes->run->queue->store, calls, passes->run->action->hard);
+    jobq__open_calls_free(calls);
 }
 
 /* ---- between passes -------------------------------------------------------------------------- */

@@ -9,6 +9,7 @@
 #define JOBQ_API_ACTIONS_PASSES_H
 
 #include "api/actions/action_run.h"
+#include "orchestration/flows/parent.h"
 
 typedef struct {
     jobq__action_run *run;
@@ -43,9 +44,11 @@ void jobq__pass_skip(jobq__passes *passes, jobq_action_job job, jobq_action_outc
                      const char *cause);
 /* Leaves a job to the next pass, because it is locked or has changed since it was read. */
 void jobq__pass_postpone(jobq__passes *passes, jobq_action_job job);
-/* Call this before ending a job. It cancels the job's child jobs, and notes that its flow must
- * learn of the end. If the job then escapes, it starts its children again. */
-void jobq__pass_detach(jobq__passes *passes, const jobq_record *job);
+/* Call this before ending a job. It notes that the job's flow must learn of the end. If it returns
+ * true, the job has child jobs: end it at once, and then call jobq__pass_end_calls. */
+bool jobq__pass_detach(jobq__passes *passes, const jobq_record *job, jobq__open_calls *calls_out);
+/* Cancels the child jobs unless their parent has escaped, and frees `calls`. */
+void jobq__pass_end_calls(const jobq__passes *passes, jobq__open_calls *calls, bool has_escaped);
 
 /* For a caller that runs the passes itself: */
 

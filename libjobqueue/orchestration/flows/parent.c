@@ -411,28 +411,54 @@ int jobq__call_withdraw(jobq__store *store, jobq_slice home, jobq_slice flow, in
     return jobq__flow_send(store, &event);
 }
 
-bool jobq__withdraw_all_calls(jobq__store *store, const jobq__cancelled_job *job, jobq_slice id,
-                              bool hard)
+bool jobq__open_calls_read(jobq__store *store, const jobq__cancelled_job *job, jobq_slice id,
+                           jobq__open_calls *out)
 {
-    jobq_batch out = {0};
-    jobq_attachments all = {
-        .queue = jobq__slice_text(job->queue), .id = id, .read = true, .out = &out};
-    /* A job that has never run has no children. */
-    const bool was_read = job->was_delivered && jobq__store_attachments(store, &all) >= 0;
-    bool has_withdrawn = false;
+    const char *flow;
+    int64_t generation;
 
-    for (size_t i = 0; was_read && i < all.item_count; i++) {
+    *out = (jobq__open_calls){.job = *job};
+    out->markers = (jobq_attachments){
+        .queue = jobq__slice_text(out->job.queue), .id = id, .read = true, .out = &out->memory};
+    /* A job that has never run has no children. */
+    if (job->was_delivered && jobq__store_attachments(store, &out->markers) >= 0)
+        for (size_t i = 0; i < out->markers.item_count; i++)
+            if (jobq__step_key_parse(out->markers.items[i].key, &flow, &generation) ==
+                JOBQ__KEY_MARKER)
+                return true;
+    jobq__open_calls_free(out);
+    jobq__error_clear();
+    return false;
+}
+
+void jobq__open_calls_withdraw(jobq__store *store, const jobq__open_calls *calls, bool hard)
+{
+    const jobq_attachments *all = &calls->markers;
+
+    for (size_t i = 0; i < all->item_count; i++) {
         const char *flow;
         int64_t generation;
 
-        if (jobq__step_key_parse(all.items[i].key, &flow, &generation) != JOBQ__KEY_MARKER)
-            continue;
-        if (jobq__call_withdraw(store, all.queue, jobq__slice_text(flow), generation, hard) == 0)
-            has_withdrawn = true;
+        if (jobq__step_key_parse(all->items[i].key, &flow, &generation) == JOBQ__KEY_MARKER &&
+            jobq__call_withdraw(store, all->queue, jobq__slice_text(flow), generation, hard) < 0)
+            jobq__error_clear();
     }
-    jobq__batch_free(&out);
-    jobq__error_clear();
-    return has_withdrawn;
+}
+
+void jobq__open_calls_free(jobq__open_calls *calls)
+{
+    jobq__batch_free(&calls->memory);
+}
+
+void jobq__withdraw_all_calls(jobq__store *store, const jobq__cancelled_job *job, jobq_slice id,
+                              bool hard)
+{
+    jobq__open_calls calls;
+
+    if (!jobq__open_calls_read(store, job, id, &calls))
+        return;
+    jobq__open_calls_withdraw(store, &calls, hard);
+    jobq__open_calls_free(&calls);
 }
 
 void jobq__parent_watch_after(jobq__txn *txn, jobq_slice id, int64_t ms)

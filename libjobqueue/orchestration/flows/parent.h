@@ -63,9 +63,25 @@ enum { JOBQ__MIN_WATCH_MS = 60000 };
 /* `hard` also interrupts running children. */
 int jobq__call_withdraw(jobq__store *store, jobq_slice home, jobq_slice flow, int64_t generation,
                         bool hard);
-/* Withdraws the batches of a job that was just cancelled, and returns whether it had any. Errors
- * are ignored, because jobq__parent_watch withdraws the batches later anyway. */
-bool jobq__withdraw_all_calls(jobq__store *store, const jobq__cancelled_job *job, jobq_slice id,
+
+/* The calls for which a job waits. A deletion removes the job's markers, so they are read first. */
+typedef struct {
+    jobq__cancelled_job job;
+    jobq_attachments markers; /* among the job's other attachments */
+    jobq_batch memory;
+} jobq__open_calls;
+
+/* These ignore errors, because jobq__parent_watch withdraws the batches later anyway. */
+
+/* Returns whether the job has open calls. Only then must `out` be freed. */
+bool jobq__open_calls_read(jobq__store *store, const jobq__cancelled_job *job, jobq_slice id,
+                           jobq__open_calls *out);
+/* Call this only once the job has ended or has a request to. A withdrawn flow wakes its parent,
+ * which would otherwise restart the children as after a retry. */
+void jobq__open_calls_withdraw(jobq__store *store, const jobq__open_calls *calls, bool hard);
+void jobq__open_calls_free(jobq__open_calls *calls);
+/* Does all three for a job that was just cancelled. */
+void jobq__withdraw_all_calls(jobq__store *store, const jobq__cancelled_job *job, jobq_slice id,
                               bool hard);
 /* The periodic check, which also schedules the next one. Returns false if the round has used up its
  * time; it must then be called again in a later one. */

@@ -39,6 +39,7 @@ static int store_calls;
 static int crash_at; /* the reply to this call is lost, and later calls fail; 0 = never */
 static void (*before_attachments)(void); /* runs once, as another process would at that moment */
 static void (*after_claim)(void);        /* likewise */
+static void (*before_change)(void);      /* likewise, before a cancellation or deletion */
 
 static bool has_crashed(void)
 {
@@ -79,6 +80,27 @@ static int attachments(void *store, jobq_attachments *call)
     return reply(has_crashed() ? 0 : real->attachments(store, call));
 }
 
+static void announce_change(void)
+{
+    void (*const concurrent_action)(void) = before_change;
+
+    before_change = NULL;
+    if (concurrent_action)
+        concurrent_action();
+}
+
+static int cancel_jobs(void *store, jobq_cancel_params *jobs, size_t n)
+{
+    announce_change();
+    return real->cancel(store, jobs, n);
+}
+
+static int update_jobs(void *store, jobq_update_params *params)
+{
+    announce_change();
+    return real->update_jobs(store, params);
+}
+
 static int set_up(void **state)
 {
     static jobq_driver wrapper;
@@ -95,6 +117,8 @@ static int set_up(void **state)
     wrapper.kv_read = kv_read;
     wrapper.kv_commit = kv_commit;
     wrapper.attachments = attachments;
+    wrapper.cancel = cancel_jobs;
+    wrapper.update_jobs = update_jobs;
     queue->store->driver = &wrapper;
     return 0;
 }
@@ -1027,6 +1051,39 @@ static void test_deleting_the_parent_cancels_its_children(void **state)
     assert_int_equal(backlog("a"), 0);
 }
 
+static void expect_that_the_parent_stays_suspended(void)
+{
+    jobq__coordinator_catch_up(queue->store, jobq__slice_text("default"), JOBQ__CATCH_UP_MS);
+    assert_null(reserve("default"));
+}
+
+/* A parent that woke up would take its stopped children for a retry, and run the failed one. */
+static void end_parent_beside_a_worker(jobq_action action)
+{
+    add("bad@a", 1);
+    add("x@b", 1);
+    suspend(push_parent());
+    assert_int_equal(run_children("a"), 1);
+    before_change = expect_that_the_parent_stays_suspended;
+    assert_int_equal(jobq_test_apply(queue, "p", action), JOBQ_JOB_CHANGED);
+    assert_null(before_change);
+    assert_int_equal(backlog("a") + backlog("b") + backlog("default"), 0);
+}
+
+/* Rule S13. */
+static void test_parent_does_not_run_while_it_is_cancelled(void **state)
+{
+    (void)state;
+    end_parent_beside_a_worker((jobq_action){.kind = JOBQ_ACTION_CANCEL});
+}
+
+/* Rule S13. */
+static void test_parent_does_not_run_while_it_is_deleted(void **state)
+{
+    (void)state;
+    end_parent_beside_a_worker((jobq_action){.kind = JOBQ_ACTION_DELETE});
+}
+
 /* ---- previews (rule S22) --------------------------------------------------------------------- */
 
 static void expect_seven(jobq_step_value value, void *unused)
@@ -1113,6 +1170,8 @@ int main(void)
         TEST(test_cancelling_the_parent_cancels_its_descendants),
         TEST(test_children_do_not_start_without_their_parent),
         TEST(test_deleting_the_parent_cancels_its_children),
+        TEST(test_parent_does_not_run_while_it_is_cancelled),
+        TEST(test_parent_does_not_run_while_it_is_deleted),
         TEST(test_flow_of_a_deleted_parent_goes_away_with_its_dead_children),
         TEST(test_parent_has_the_preview_of_its_single_descendant),
         TEST(test_parent_of_several_children_has_no_preview),
