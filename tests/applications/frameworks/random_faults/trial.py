@@ -9,6 +9,7 @@ import re
 import signal
 import time
 from contextlib import contextmanager, suppress
+from datetime import timedelta
 from pathlib import Path
 
 import jobqueue
@@ -19,6 +20,7 @@ DEADLINE_SECONDS = 180
 WORKERS = 2
 # The accounting does not depend on whether a short lease is renewed in time.
 SHORT_LEASE, LONG_LEASE = 3, 3600
+HOLD = timedelta(minutes=5)
 
 
 def process_tree(pid):
@@ -131,7 +133,16 @@ class Trial:
             ending = fault(self, child)
             (self.directory / f"{held}.released").touch()
             self.wait_until(lambda: not any(map(is_running, ending)), f"the exit of {ending}")
+        if fault in OUTAGES:
+            self.end_holds()
         return names
+
+    def end_holds(self):
+        """A job whose release met an outage starts when its hold ends (rule B15), which is late."""
+        for job in self.store.jobs(state="delayed"):
+            if job.available_at - job.enqueued_at == HOLD:
+                print(f"{self.name_of(job)} was still held")
+                self.store.reschedule(job.id, delay=0)
 
     def worker_of(self, child):
         """Returns the processes of the child's worker, starting with the command itself."""
@@ -209,4 +220,5 @@ def crash_store(trial, child):
 
 
 DEPLOYMENTS = [terminate_worker, restart_workers]
-FAILURES = [kill_child, kill_supervisor, kill_host, freeze_host, restart_store, crash_store]
+OUTAGES = [restart_store, crash_store]
+FAILURES = [kill_child, kill_supervisor, kill_host, freeze_host, *OUTAGES]
