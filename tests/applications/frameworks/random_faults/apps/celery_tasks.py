@@ -18,7 +18,8 @@ def dispatch(name):
     members = [work.si(member) for member in members_of(name)]
     match kind_of(name):
         case "once":
-            work_once.delay(name)
+            # Celery repeats a publish whose reply was lost, and so may send the task twice.
+            work_once.apply_async([name], retry=False)
         case "delayed":
             work.apply_async([name], countdown=DELAY_SECONDS)
         case "chain":
