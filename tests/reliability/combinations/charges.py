@@ -94,6 +94,16 @@ def overtaken_admissions(history: History, listing: Listing, later: Listing) -> 
                 yield until, ("overtaken", until, n), history.spec_of(job)
 
 
+def may_be_admitted(history: History, job: dict[str, Any], at: float) -> bool:
+    """A new job without a group is ready without an admission. A retried or moved one looks new."""
+    return bool(
+        "group" in history.spec_of(job)["options"]
+        or job["deliveries"]
+        or history.may_have(["retry"], job["token"], before=at)
+        or history.moves_of(job["token"], before=at)
+    )
+
+
 def unused_admissions(history: History) -> Iterator[Admission]:
     """Yields each admission that may not have led to a run."""
     # A job that is cancelled while it runs can be admitted again before any listing shows it.
@@ -106,7 +116,7 @@ def unused_admissions(history: History) -> Iterator[Admission]:
         at, requests = listing["began"], {job["id"]: job["cancel"] for job in later["jobs"]}
         for job in listing["jobs"]:
             id, spec = job["id"], history.spec_of(job)
-            if job["state"] == "ready" and ("group" in spec["options"] or job["deliveries"]):
+            if job["state"] == "ready" and may_be_admitted(history, job, at):
                 yield at, (id, "ready", job["available_at"]), spec
             # A retried child job is fetched again and again until its parent continues (rule S12).
             if "parent" in spec and history.may_have(["retry"], job["token"], before=at):
