@@ -123,7 +123,7 @@ def check_services(events):
 
 class StoreReport:
     def __init__(self, directory, series, minutes):
-        self.series, self.minutes = series, minutes
+        self.store, self.series, self.minutes = directory.name, series, minutes
         self.single = test_steps.Ledger(directory / "single/ledger")
         self.steps = test_steps.Ledger(directory / "steps/ledger")
         self.orchestration = test_orchestration.Ledger(directory / "orchestration/ledger")
@@ -141,6 +141,10 @@ class StoreReport:
         for role, metric in measured + [("jobs", "records"), ("jobs", "bytes")]:
             middle, last = self.thirds(role, metric)
             fraction, amount = ALLOWED_GROWTH[metric]
+            if (self.store, role, metric) == ("SQLite", "dashboard", "memory"):
+                # It reads the history, whose pages stay in SQLite's cache inside the process.
+                history_before, history = self.thirds("history", "bytes")
+                amount += max(0, history - history_before)
             if not middle or not last:
                 yield f"samples are missing: {role} {metric}"
             elif self.minutes >= MIN_MINUTES_FOR_GROWTH and last > middle * (1 + fraction) + amount:
