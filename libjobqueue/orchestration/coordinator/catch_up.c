@@ -14,27 +14,32 @@ enum { CATCH_UP_PAUSE_MS = 5, DROP_GROUPS_TIMEOUT_MS = 5 * JOBQ__CATCH_UP_MS };
 
 typedef struct {
     bool found_locked_job, has_timed_out;
+    bool has_transient_error, has_permanent_error;
 } rounds_outcome;
 
 static rounds_outcome run_rounds(jobq__store *store, jobq_slice queue, int64_t timeout_ms)
 {
     const int64_t until_ms = jobq__clock_mono_ms() + timeout_ms;
     jobq__round_params round = {.queue = queue};
-    bool has_timed_out = false;
+    rounds_outcome outcome = {0};
+    int rc;
 
-    while (jobq__coordinator_run_round(store, &round) == 0) {
+    while ((rc = jobq__coordinator_run_round(store, &round)) == 0) {
         if (round.committed && !round.unfinished)
             break;
-        has_timed_out = jobq__clock_mono_ms() >= until_ms;
-        if (has_timed_out)
+        outcome.has_timed_out = jobq__clock_mono_ms() >= until_ms;
+        if (outcome.has_timed_out)
             break;
         /* An immediate round would achieve nothing if another process has the claim, or if the
          * remaining work is not due yet, such as the retry of a message to another queue. */
         if (!round.committed || round.status.due_at_ms > round.now_ms)
             jobq__fd_wait(/* only sleep */ -1, CATCH_UP_PAUSE_MS);
     }
+    outcome.found_locked_job = round.found_locked_job;
+    outcome.has_permanent_error = jobq__round_error_is_permanent(rc);
+    outcome.has_transient_error = rc < 0 && !outcome.has_permanent_error;
     jobq__error_clear();
-    return (rounds_outcome){round.found_locked_job, has_timed_out};
+    return outcome;
 }
 
 bool jobq__coordinator_catch_up(jobq__store *store, jobq_slice queue, int64_t timeout_ms)
@@ -73,13 +78,13 @@ void jobq__coordinator_drop_empty_groups(jobq__store *store, jobq_slice queue)
 /* ---- deferred pushes and signals (deferred.h) ------------------------------------------------ */
 
 /* A large transaction can leave more operations than one call of run_rounds applies. */
-enum { BACKLOG_TIMEOUT_MS = 60000 };
+enum { BACKLOG_TIMEOUT_MS = 60000, ERROR_PAUSE_MS = 250 };
 enum { SHORT_STALL_MS = 2000, LONG_STALL_MS = 10000 /* no claim lasts longer */ };
 
 typedef struct {
     int lock_retries; /* the total for all queues */
-    /* How long to wait for a backlog that does not move, because the process that has the claim is
-     * slow or dead. With 0, a backlog is left to later rounds. */
+    /* How long to wait for a backlog that does not move, because rounds fail, or the process that
+     * has the claim is slow or dead. With 0, a backlog is left to later rounds. */
     int64_t stall_ms;
     const jobq_push *pushes; /* see jobq__deferred_await */
     size_t push_count;
@@ -148,31 +153,54 @@ static int fail_overtaking(const jobq_push *push)
 {
     jobq__error_set(JOBQ_EBUSY,
                     "cannot push to queue \"%.*s\": an earlier push of the unique key \"%.*s\" is "
-                    "still waiting for a lock, and would replace this job; try again",
+                    "still waiting to be applied, and would replace this job; try again",
                     (int)push->queue.n, (const char *)push->queue.p, (int)push->unique.n,
                     (const char *)push->unique.p);
     return jobq__error_mark_retryable(0);
 }
 
+static int fail_unchecked(jobq_slice queue)
+{
+    jobq__error_set(JOBQ_EBUSY,
+                    "cannot push to queue \"%.*s\": too many earlier pushes are still waiting to "
+                    "be applied, and one of them may replace this job; try again",
+                    (int)queue.n, (const char *)queue.p);
+    return jobq__error_mark_retryable(0);
+}
+
+static bool replaces_in_queue(const jobq_push *push, jobq_slice queue)
+{
+    return push->on_duplicate == JOBQ_DUPLICATE_REPLACE && jobq__slice_equal(push->queue, queue);
+}
+
 /* For a caller that goes ahead of the queue's deferred pushes. Only a push of one of their keys is
- * refused, so that one locked job does not fail all the others. */
+ * refused, so that one locked job does not fail all the others. If the journal is too long to be
+ * read, any key could be among them. */
 static int check_overtaking(jobq__store *store, jobq_slice queue, const jobq_push *pushes, size_t n)
 {
-    enum { MAX_BYTES = 16 << 20 };
+    enum { MAX_ENTRIES = 50000, MAX_BYTES = 16 << 20 };
     jobq_batch memory = {0};
     jobq_kv_read read = {
-        .queue = queue, .max_entries = JOBQ_KV_MAX_ITEMS, .max_bytes = MAX_BYTES, .out = &memory};
-    int rc = n > 0 ? jobq__store_kv_read(store, &read) : 0;
+        .queue = queue, .max_entries = MAX_ENTRIES, .max_bytes = MAX_BYTES, .out = &memory};
+    size_t first = 0, bytes = 0;
+    int rc;
 
+    while (first < n && !replaces_in_queue(&pushes[first], queue))
+        first++;
+    if (first == n)
+        return 0;
+
+    rc = jobq__store_kv_read(store, &read);
     for (size_t i = 0; i < read.entry_count && rc == 0; i++) {
         const jobq_slice key = jobq__deferred_replaced_key(&read.entries[i]);
 
-        for (size_t k = 0; key.p && k < n && rc == 0; k++)
-            if (pushes[k].on_duplicate == JOBQ_DUPLICATE_REPLACE &&
-                jobq__slice_equal(pushes[k].unique, key) &&
-                jobq__slice_equal(pushes[k].queue, queue))
+        bytes += read.entries[i].header.n + read.entries[i].data.n;
+        for (size_t k = first; key.p && k < n && rc == 0; k++)
+            if (jobq__slice_equal(pushes[k].unique, key) && replaces_in_queue(&pushes[k], queue))
                 rc = fail_overtaking(&pushes[k]);
     }
+    if (rc == 0 && (read.entry_count == MAX_ENTRIES || bytes >= MAX_BYTES))
+        rc = fail_unchecked(queue);
     jobq__batch_free(&memory);
     return rc;
 }
@@ -192,9 +220,9 @@ static int apply_to_queue(jobq__store *store, jobq_slice queue, patience *remain
             jobq__fd_wait(/* only sleep */ -1, JOBQ__LOCK_RETRY_MS);
             continue;
         }
-        if (outcome.found_locked_job)
+        if (outcome.found_locked_job || outcome.has_permanent_error)
             return check_overtaking(store, queue, remaining->pushes, remaining->push_count);
-        if (!outcome.has_timed_out || remaining->stall_ms == 0)
+        if (!(outcome.has_timed_out || outcome.has_transient_error) || remaining->stall_ms == 0)
             return 0;
         rc = check_backlog(store, queue, &seen, remaining->stall_ms, &should_wait);
         if (rc == 0 && seen.is_stalled)
@@ -203,6 +231,8 @@ static int apply_to_queue(jobq__store *store, jobq_slice queue, patience *remain
             return rc;
         if (jobq__clock_mono_ms() >= until_ms)
             return fail_backlog(queue);
+        if (outcome.has_transient_error)
+            jobq__fd_wait(/* only sleep */ -1, ERROR_PAUSE_MS);
     }
 }
 

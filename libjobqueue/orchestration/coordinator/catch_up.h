@@ -29,7 +29,7 @@ int jobq__deferred_apply(jobq__store *store, jobq_slice queue);
 
 /* Like jobq__deferred_apply, but tries again for about a second if a locked job is in the way. This
  * is for calls whose order matters. `pushes` are those that the caller is about to make, if any.
- * Fails with JOBQ_EBUSY if a deferred push remains that would later replace one of them. */
+ * Fails with JOBQ_EBUSY if a deferred push remains that could later replace one of them. */
 int jobq__deferred_await(jobq__store *store, jobq_slice queue, const jobq_push *pushes, size_t n);
 
 /* Call this after fetching jobs. Suppose that the job with the unique key "report:7" was fetched,

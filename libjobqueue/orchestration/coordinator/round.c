@@ -124,9 +124,8 @@ static int roll_back_and_attempt(runner *self, size_t count, const jobq__input *
     return attempt(self, count, set_aside_reason);
 }
 
-/* Whether the attempt has changed nothing and would probably fail again. JOBQ_EUNKNOWN does not
- * count, because it means that the commit may have been applied. */
-static bool is_permanent_error(int rc)
+/* JOBQ_EUNKNOWN does not count, because it means that the commit may have been applied. */
+bool jobq__round_error_is_permanent(int rc)
 {
     return rc < 0 && rc != JOBQ_EUNKNOWN && rc != JOBQ_ENOMEM &&
            !jobq_error_is_retryable(jobq_error_last());
@@ -164,10 +163,10 @@ static int run_attempts(runner *self)
 
     /* The count is rounded up, so a round that began with one input also gets a second try before
      * giving up on it. */
-    while (count > 0 && is_permanent_error(rc)) {
+    while (count > 0 && jobq__round_error_is_permanent(rc)) {
         count = (count + 1) / 2;
         rc = roll_back_and_attempt(self, count, /* set_aside_reason */ NULL);
-        if (count == 1 && is_permanent_error(rc))
+        if (count == 1 && jobq__round_error_is_permanent(rc))
             return set_first_input_aside(self, rc);
     }
     return rc;
@@ -207,7 +206,7 @@ static void back_off(jobq__txn *txn, jobq__round_params *params, int rc)
                  "again: %s",
                  (int)txn->queue.n, (const char *)txn->queue.p,
                  jobq_error_message(jobq_error_last()));
-    if (is_permanent_error(rc))
+    if (jobq__round_error_is_permanent(rc))
         make_all_processes_back_off(txn, params);
 }
 

@@ -75,4 +75,8 @@ int jobq__coordinator_run_round(jobq__store *store, jobq__round_params *params);
  * has_skipped_jobs). A job behind the skipped ones thus need not wait for further fetches. */
 int jobq__coordinator_meet_demand(jobq__store *store, jobq__round_params *params);
 
+/* Whether the round or attempt that has just returned `rc` has changed nothing, and would probably
+ * fail again. Reads the thread's last error. */
+bool jobq__round_error_is_permanent(int rc);
+
 #endif

@@ -6,7 +6,7 @@ from __future__ import annotations
 import sqlite3
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, nullcontext
 from pathlib import Path
 from typing import Any
@@ -16,7 +16,7 @@ import pytest
 from clients import Database, open_database
 from conftest import Program, wait_for
 from jobqueue import DuplicateJob, Job, NotFound, Queue, StoreError, Worker
-from stores import STORES, fresh_store
+from stores import STORES, fresh_store, with_option
 
 SERVERS = [store for store in ("postgres", "mariadb") if store in STORES]
 on_servers = pytest.mark.parametrize("dsn", SERVERS, indirect=True)
@@ -246,6 +246,95 @@ def test_replacement_is_refused_rather_than_overwritten_by_an_older_one(
     assert drain(queue) == ["unrelated", "newer"]
 
 
+def commit_behind_a_lock(db: Database, dsn: str, queue: Queue, payloads: list[str]) -> None:
+    """Leaves deferred pushes of the keys "0", "1", ... waiting until `db` commits."""
+    lock(db, dsn, queue.push("a", "locked", unique="locked", delay=60))
+    with closing(open_database(dsn)) as other:
+        view = queue.using(other.connection)
+        view.push("a", "blocked", unique="locked", delay=60, **REPLACE)
+        view.push_many(
+            ("a", payload, {"unique": str(n), **REPLACE}) for n, payload in enumerate(payloads)
+        )
+        other.connection.commit()
+
+
+@on_servers
+def test_replacement_is_refused_for_the_last_key_of_a_long_backlog(
+    db: Database, dsn: str, queue: Queue
+) -> None:
+    commit_behind_a_lock(db, dsn, queue, ["older"] * 2000)
+    with pytest.raises(StoreError, match='earlier push of the unique key "1999"'):
+        queue.push("a", "newer", unique="1999", **REPLACE)
+    assert queue.find(queue.push("a", "other", unique="other", **REPLACE)).payload == "other"
+
+
+@on_servers
+def test_replacement_is_refused_if_the_backlog_is_too_large_to_check(
+    db: Database, dsn: str, queue: Queue
+) -> None:
+    commit_behind_a_lock(db, dsn, queue, ["x" * 900_000] * 21)
+    with pytest.raises(StoreError, match="too many earlier pushes"):
+        queue.push("a", "newer", unique="20", **REPLACE)
+
+
+def make_rounds_fail(db: Database, dsn: str, *, is_timeout: bool) -> Callable[[], None]:
+    """Returns the function that ends the failures."""
+    if "postgres" in dsn:
+        schema = dsn.partition("?schema=")[2]
+        condition = "query_canceled" if is_timeout else "insufficient_privilege"
+        db.execute(
+            f"CREATE FUNCTION {schema}.fail() RETURNS trigger LANGUAGE plpgsql "
+            f"AS 'BEGIN RAISE {condition}; END'"
+        )
+        db.execute(
+            f"CREATE TRIGGER fail BEFORE DELETE ON {schema}.jobqueue_journal "
+            f"FOR EACH ROW EXECUTE FUNCTION {schema}.fail()"
+        )
+        drop = f"DROP TRIGGER fail ON {schema}.jobqueue_journal"
+    else:
+        statement_timeout, access_denied = 1969, 1142
+        db.execute(
+            "CREATE TRIGGER fail BEFORE DELETE ON jobqueue_journal FOR EACH ROW SIGNAL SQLSTATE "
+            f"'45000' SET MYSQL_ERRNO = {statement_timeout if is_timeout else access_denied}"
+        )
+        drop = "DROP TRIGGER fail"
+    db.connection.commit()
+
+    def repair() -> None:
+        db.execute(drop)
+        db.connection.commit()
+
+    return repair
+
+
+@on_servers
+def test_replacement_does_not_overtake_when_a_round_times_out(
+    db: Database, dsn: str, queue: Queue
+) -> None:
+    queue.using(db.connection).push("a", "older", unique="k", **REPLACE)
+    db.connection.commit()
+    repair = threading.Timer(0.5, make_rounds_fail(db, dsn, is_timeout=True))
+    repair.start()
+    queue.push("a", "newer", unique="k", **REPLACE)
+    repair.join()
+    assert drain(queue) == ["newer"]
+
+
+@on_servers
+def test_replacement_is_refused_while_rounds_cannot_succeed(
+    db: Database, dsn: str, queue: Queue
+) -> None:
+    queue.using(db.connection).push("a", "older", unique="k", **REPLACE)
+    db.connection.commit()
+    repair = make_rounds_fail(db, dsn, is_timeout=False)
+    with pytest.raises(StoreError, match='earlier push of the unique key "k"'):
+        queue.push("a", "newer", unique="k", **REPLACE)
+    queue.push("a", "unrelated", unique="other", **REPLACE)
+    repair()
+    queue.push("a", "newer", unique="k", **REPLACE)
+    assert drain(queue) == ["unrelated", "newer"]
+
+
 def commit_slow_backlog(db: Database, dsn: str, queue: Queue) -> list[str]:
     """Commits 2,000 deferred pushes, which take four rounds of over 0.6 s each."""
     if "postgres" in dsn:
@@ -270,11 +359,16 @@ def commit_slow_backlog(db: Database, dsn: str, queue: Queue) -> list[str]:
     return ids
 
 
+# On a busy machine, one of those rounds can outlast the default timeout.
+PATIENT = "read_timeout=30"
+
+
 @on_servers
 @pytest.mark.parametrize("has_worker", [False, True])
 def test_replacement_does_not_overtake_a_long_backlog(
-    db: Database, dsn: str, program: Program, has_worker: bool
+    db: Database, dsn: str, directory: Path, has_worker: bool
 ) -> None:
+    program = Program(directory, with_option(dsn, PATIENT))
     queue = program.queue
     with running_worker(program) if has_worker else nullcontext():
         last = commit_slow_backlog(db, dsn, queue)[-1]
@@ -285,7 +379,7 @@ def test_replacement_does_not_overtake_a_long_backlog(
 @on_servers
 def test_clearing_first_applies_a_long_backlog(db: Database, dsn: str, queue: Queue) -> None:
     commit_slow_backlog(db, dsn, queue)
-    assert queue.clear("default") == 2000
+    assert Queue(with_option(dsn, PATIENT)).clear("default") == 2000
 
 
 def test_pushes_keep_their_group_and_respect_a_pause(db: Database, program: Program) -> None:
