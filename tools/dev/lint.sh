@@ -169,6 +169,7 @@ lint() {
 }
 
 analyze() {
+    local BUILD=$ROOT/build/analyze   # prepare_lint rewrites files that a concurrent build would read
     prepare_lint
     lint_step cppcheck cppcheck -q -j "$(nproc)" --enable=warning,portability --inline-suppr --error-exitcode=1 --std=c11 \
         --suppress=missingIncludeSystem -I"$ROOT/libjobqueue" -I"$ROOT/libjobqueue/include" -I"$BUILD/embedded" \

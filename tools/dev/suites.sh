@@ -7,7 +7,8 @@
 FAST_SUITES=(contract docs phpt interop laravel symfony integration python cli tools server combinations examples unit fpm fuzz)
 # These five run only on request. The fault and compatibility tests are slow, the frameworks suite needs micromamba, the
 # dashboard suite needs Node.js and Chromium, and the packaging tests compile the whole project several times.
-SUITES=(faults compatibility frameworks "${FAST_SUITES[@]}" dashboard package)
+CONCURRENT_SUITES=(faults compatibility frameworks "${FAST_SUITES[@]}")
+SUITES=("${CONCURRENT_SUITES[@]}" dashboard package)
 
 # Plain ./dev test runs the fast tests of these suites and files. On a fresh machine with two cores, it must take at most
 # seven minutes, including its packages and programs. ./dev matrix readme measures that.
