@@ -6,9 +6,9 @@
 #define JOBQUEUE_VERSION_H
 
 #define JOBQ_VERSION_MAJOR 0
-#define JOBQ_VERSION_MINOR 2
+#define JOBQ_VERSION_MINOR 3
 #define JOBQ_VERSION_PATCH 0
-#define JOBQ_VERSION "0.2.0"
+#define JOBQ_VERSION "0.3.0"
 
 /* The compile-time version, for comparison with jobq_version_number(). */
 #define JOBQ_VERSION_NUMBER \
