@@ -72,14 +72,23 @@ static void make_next(zval *out, php_jobq_attempt *attempt, uint32_t position, z
     ZVAL_COPY(&next->payload, payload);
     ZVAL_COPY(&next->job, &attempt->object);
     zend_function *invoke = zend_hash_str_find_ptr(&next_ce->function_table, ZEND_STRL("__invoke"));
+#if PHP_VERSION_ID >= 80600
+    zend_create_fake_closure(out, invoke, next_ce, next_ce, Z_OBJ(self));
+#else
     zend_create_fake_closure(out, invoke, next_ce, next_ce, &self);
+#endif
     zval_ptr_dtor(&self);
 }
 
 /* Returns what that $next last returned, or null. The value is borrowed. */
 static zval *get_next_result(zval *closure)
 {
-    return &PHP_JOBQ_FROM(next_object, Z_OBJ_P(zend_get_closure_this_ptr(closure)))->result;
+#if PHP_VERSION_ID >= 80600
+    zend_object *self = zend_get_closure_this_ptr(closure);
+#else
+    zend_object *self = Z_OBJ_P(zend_get_closure_this_ptr(closure));
+#endif
+    return &PHP_JOBQ_FROM(next_object, self)->result;
 }
 
 /* ---- the stages ------------------------------------------------------------------------------ */

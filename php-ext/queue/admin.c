@@ -25,41 +25,52 @@ typedef struct {
 
 /* ---- reading the arguments ------------------------------------------------------------------- */
 
-/* In these functions, `position` counts from 1. PHP's own parser provides coercion and errors.
- * read_arguments() skips an allowed null, so the format "!" only makes a type error say "?int"
- * instead of "int", and `is_null` is never needed. */
+/* In these functions, `position` counts from 1. PHP's own parsers provide coercion and errors.
+ * read_arguments() skips an allowed null, so only a type error has to mention it. */
+
+static zend_result reject_argument(uint32_t position, zend_expected_type expected, zval *value)
+{
+    zend_wrong_parameter_type_error(position, expected, value);
+    return FAILURE;
+}
 
 static zend_result read_string(const jobq_parameter *parameter, uint32_t position, zval *value,
                                jobq_argument *out)
 {
-    const char *format = parameter->is_nullable ? "p!" : "p";
-    if (parameter->type == JOBQ_ARGUMENT_ANY_ID) { /* a malformed id is simply not found */
-        format = "s";
+    const bool allows_nul = parameter->type == JOBQ_ARGUMENT_ANY_ID; /* it is simply not found */
+    zend_string *string;
+    if (!zend_parse_arg_str(value, &string, /* check_null */ false, position) ||
+        (!allows_nul && zend_str_has_nul_byte(string))) {
+        return reject_argument(
+            position, parameter->is_nullable ? Z_EXPECTED_PATH_OR_NULL : Z_EXPECTED_PATH, value);
     }
-    return zend_parse_parameter(0, position, value, format, &out->string, &out->length);
+    out->string = ZSTR_VAL(string);
+    out->length = ZSTR_LEN(string);
+    return SUCCESS;
 }
 
 static zend_result read_int(const jobq_parameter *parameter, uint32_t position, zval *value,
                             jobq_argument *out)
 {
-    zend_long integer = 0;
-    bool is_null;
-    const zend_result result = zend_parse_parameter(
-        0, position, value, parameter->is_nullable ? "l!" : "l", &integer, &is_null);
+    zend_long integer;
+    if (!zend_parse_arg_long(value, &integer, NULL, /* check_null */ false, position)) {
+        return reject_argument(
+            position, parameter->is_nullable ? Z_EXPECTED_LONG_OR_NULL : Z_EXPECTED_LONG, value);
+    }
     out->integer = integer;
-    return result;
+    return SUCCESS;
 }
 
 static zend_result read_duration(const jobq_parameter *parameter, uint32_t position, zval *value,
                                  jobq_argument *out)
 {
+    const zend_expected_type expected =
+        parameter->is_nullable ? Z_EXPECTED_DOUBLE_OR_NULL : Z_EXPECTED_DOUBLE;
     char name[32];
     double seconds;
-    bool is_null;
     php_jobq_accept_interval(EG(current_execute_data), position);
-    if (zend_parse_parameter(0, position, value, parameter->is_nullable ? "d!" : "d", &seconds,
-                             &is_null) == FAILURE) {
-        return FAILURE;
+    if (!zend_parse_arg_double(value, &seconds, NULL, /* check_null */ false, position)) {
+        return reject_argument(position, expected, value);
     }
     php_jobq_camel(parameter->name, name, sizeof(name));
     return php_jobq_seconds_to_ms(seconds, name, &out->integer);
@@ -179,9 +190,9 @@ static zend_result read_call(admin_call *call, zend_execute_data *execute_data)
     /* The static methods of QueueInternals take the Queue before the operation's arguments. */
     const bool is_static = method->common.fn_flags & ZEND_ACC_STATIC;
     const uint32_t first_position = is_static ? 2 : 1;
-    zval *object = ZEND_THIS;
-    if (is_static && zend_parse_parameter(0, 1, ZEND_CALL_ARG(execute_data, 1), "O", &object,
-                                          php_jobq_ce_queue) == FAILURE) {
+    zval *object = is_static ? ZEND_CALL_ARG(execute_data, 1) : ZEND_THIS;
+    if (is_static && !php_jobq_is_instance(object, php_jobq_ce_queue)) {
+        zend_wrong_parameter_class_error(1, ZSTR_VAL(php_jobq_ce_queue->name), object);
         return FAILURE;
     }
 

@@ -52,7 +52,7 @@ static zend_result set_options_from_arguments(jobq_message *message,
                                               zend_execute_data *execute_data)
 {
     for (uint32_t i = FIRST_OPTION_PARAMETER; i < ZEND_NUM_ARGS(); i++) {
-        const zend_internal_arg_info *parameter = &EX(func)->internal_function.arg_info[i];
+        const zend_arg_info *parameter = &EX(func)->common.arg_info[i];
         zval *value = ZEND_CALL_ARG(execute_data, i + 1);
         ZVAL_DEREF(value);
         /* An object's class is checked when the option is set. */
@@ -66,7 +66,8 @@ static zend_result set_options_from_arguments(jobq_message *message,
             return FAILURE;
         }
         if (Z_TYPE_P(value) != IS_NULL &&
-            php_jobq_message_set_option(message, parameter->name, value) == FAILURE) {
+            php_jobq_message_set_option(message, get_function_arg_name(EX(func), i + 1), value) ==
+                FAILURE) {
             return FAILURE;
         }
     }
