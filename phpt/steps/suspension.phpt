@@ -2,6 +2,8 @@
 Sleeps and waits suspend the job without a try, and no catch block sees that
 --EXTENSIONS--
 jobqueue
+--INI--
+error_reporting=E_ALL & ~E_DEPRECATED
 --FILE--
 <?php
 require __DIR__ . '/../_util/util.inc';
@@ -54,7 +56,7 @@ $worker->handle('catches', function (Job $job, string $then) {
         echo "must not be caught\n";
     } finally {
         if ($then === 'return') {
-            return;
+            return; // deprecated since PHP 8.6, but it still discards what was thrown
         }
         match ($then) {
             'fail' => $job->fail('no'),
