@@ -203,7 +203,8 @@ static void run_child(php_jobq_worker *worker)
 }
 
 /* An atexit() handler that reports the running job as crashed. PHP's exit() never gets here. The C
- * function is called only by an extension, or by PHP when the system is out of memory. */
+ * function is called only by an extension, or by PHP before 8.6 when the system is out of
+ * memory. Later versions abort, which is reported like any other signal. */
 static void handle_native_exit(void)
 {
     const php_jobq_attempt *attempt = JQG(attempt);

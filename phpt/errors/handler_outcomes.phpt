@@ -5,6 +5,9 @@ Each output line shows a job's state after one attempt, followed by its stored e
 prints NAME STATE REASON LAST_OUTCOME and the counters. REASON is "-" unless the job is dead. "gone"
 means that the job has succeeded and was deleted. work() runs a worker until its queues are empty;
 ledger() returns the lines that any process has passed to record().
+
+The handler "no memory" asks for 128 TB, so PHP itself prints "mmap() failed" and "Out of memory".
+Depending on its version, PHP then raises a fatal error, calls exit(), or (since 8.6) calls abort().
 --EXTENSIONS--
 jobqueue
 --INI--
@@ -107,7 +110,7 @@ dontRetry          dead not_retryable failed failures=1 crashes=0 releases=0 | I
 exit3              delayed - exited failures=1 crashes=0 releases=0 | the handler called exit(3)
 die                delayed - exited failures=1 crashes=0 releases=0 | the handler called exit(0)
 memory             delayed - crashed failures=0 crashes=1 releases=0 | Allowed memory size of 67108864 bytes exhausted (tried to allocate %d bytes)
-no memory          delayed - crashed failures=0 crashes=1 releases=0 | %r(PHP or an extension ended the process with exit\(\); the system may be out of memory|Out of memory \(allocated \d+ bytes\) \(tried to allocate \d+ bytes\))%r
+no memory          delayed - crashed failures=0 crashes=1 releases=0 | %r(PHP or an extension ended the process with exit\(\); the system may be out of memory|Out of memory \(allocated \d+ bytes\) \(tried to allocate \d+ bytes\)|killed by signal 6 \(SIGABRT\) in str_repeat\(\))%r
 user error         delayed - crashed failures=0 crashes=1 releases=0 | unrecoverable
 compile            delayed - crashed failures=0 crashes=1 releases=0 | Cannot %Sdeclare class Duplicate%S
 parse              delayed - failed failures=1 crashes=0 releases=0 | ParseError %s

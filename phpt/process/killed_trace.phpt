@@ -25,7 +25,7 @@ class Supplier
     function fiber() { (new Fiber($this->blocked(...)))->start(); }
     function signal() { posix_kill(getmypid(), 11); }
     function large() { $data = str_repeat('x', 220 << 20); sleep(600); }
-    function fatal() { ini_set('memory_limit', '16M'); for ($rows = null; ; $rows = [$rows]); }
+    function fatal() { ini_set('memory_limit', '16M'); for ($rows = null; ; $rows = [$rows, str_repeat('x', 2000)]); } // deeper nesting can overflow the stack when PHP frees it
     function callback(Job $job) { JobQueue\Internal\JobInternals::onInterrupt($job, fn() => posix_kill(getmypid(), 9)); sleep(600); }
 }
 
