@@ -22,6 +22,7 @@ SETTINGS = [
     ("mariadb", "SET NAMES gbk"),
     ("mariadb", "SET sql_mode = 'ANSI,NO_BACKSLASH_ESCAPES'"),
     ("mariadb", "/*M! SET sql_mode = 'EMPTY_STRING_IS_NULL' */"),
+    ("mariadb", "/*M! SET sql_mode = 'ORACLE' */"),
     ("postgres", "SET bytea_output = escape"),
     ("postgres", "SET standard_conforming_strings = off"),
 ]

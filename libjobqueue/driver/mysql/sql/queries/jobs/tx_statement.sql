@@ -92,7 +92,8 @@ WHERE {is_expected_database}
 -- A list of tx_bulk_add_row follows. %s is tx_bulk_options, or nothing if no job needs them, which
 -- saves the server a tenth.
 INSERT INTO ~.jobqueue_job (
-    id, queue, name, %s enqueued_at, deadline_base, available_at, due, state_or_worker, header, body
+    id, queue, name, %s enqueued_at, deadline_base, available_at, due, state_or_worker, header,
+    `body` -- a reserved word with sql_mode=ORACLE
 ) VALUES;
 
 -- name: tx_bulk_options
