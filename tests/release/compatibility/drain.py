@@ -76,7 +76,9 @@ def show_dashboard(queue: Queue) -> None:
         assert status == 200, f"{path}: {body!r}"
         return json.loads(body)
 
-    show("dashboard totals", get("overview")["totals"], " ".join(STATES))
+    while not (overview := get("overview"))["sampled_at"]:
+        pass  # a request counts for at most a second, and the next one continues
+    show("dashboard totals", overview["totals"], " ".join(STATES))
     jobs = [
         job for q in ALL_QUEUES for s in STATES for job in get(f"jobs?queue={q}&state={s}")["jobs"]
     ] + get("jobs?reason=cancelled")["jobs"]
