@@ -204,7 +204,7 @@ static void test_diagnose_reports_a_newer_schema(void **state)
     snprintf(restore, sizeof(restore),
              "ALTER TABLE jobqueue_control "
              "COMMENT='jobqueue schema_version=%d compatible_version=%d'",
-             JOBQ__REQUIRED_VERSION, JOBQ__COMPATIBLE_VERSION);
+             JOBQ__SCHEMA_VERSION, JOBQ__COMPATIBLE_VERSION);
     run_sql(client, restore);
     mysql_close(client);
 }

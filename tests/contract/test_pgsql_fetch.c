@@ -26,25 +26,6 @@ static int tear_down(void **state)
     return 0;
 }
 
-/* ---- workers of 0.1.0 (rule C5) -------------------------------------------------------------- */
-
-/* Such a worker would start the job at once if the reply said that it was listed. */
-static void test_offer_to_record_the_start_is_declined(void **state)
-{
-    (void)state;
-    push_job("a", "q");
-    assert_int_equal(
-        query_int("SELECT summary[6] FROM jobqueue_exchange('w', 30000, NULL, NULL, NULL, NULL, "
-                  "NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, '{q}', '{}', '{}', '{}', '{}', "
-                  "1, 1, 0, 2, -1, NULL, false, '{}', '{}', '{}', max_started => 1) "
-                  "WHERE summary IS NOT NULL"),
-        0);
-    assert_int_equal(find_job("a")->state, JOBQ_RESERVED);
-    shift(3 * LEASE_MS);
-    maintain_all();
-    assert_int_equal(find_job("a")->counters.crashes, 0);
-}
-
 /* ---- scans (rule C7) ------------------------------------------------------------------------- */
 
 static int64_t count_calls(const char *function)
@@ -84,7 +65,6 @@ static void test_lone_job_takes_one_scan(void **state)
 int main(void)
 {
     static const struct CMUnitTest tests[] = {
-        TEST(test_offer_to_record_the_start_is_declined),
         TEST(test_lone_job_takes_one_scan),
     };
 

@@ -1718,7 +1718,7 @@ static void test_diagnose_server_settings(void **state)
     assert_int_equal(
         severity_of("version", strstr(redis_cli("info server"), "valkey_") ? "Valkey " : "Redis "),
         JOBQ_DIAGNOSE_OK);
-    snprintf(text, sizeof(text), "%d", JOBQ__REQUIRED_VERSION);
+    snprintf(text, sizeof(text), "%d", JOBQ__SCHEMA_VERSION);
     assert_int_equal(severity_of("schema", text), JOBQ_DIAGNOSE_OK);
     assert_int_equal(severity_of("replicas", "no replica"), JOBQ_DIAGNOSE_OK);
     assert_int_equal(severity_of("sentinel", ""), -1);

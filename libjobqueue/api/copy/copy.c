@@ -268,7 +268,8 @@ static int check_source(jobq__store *source, int64_t *job_count_out)
 
     if (rc < 0 && failed_for_lack_of_schema(source))
         return refuse("from", source,
-                      "there is no store of this version; check the DSN with \"jobqueue doctor\"");
+                      "there is no store of this version; check the DSN, or run \"jobqueue "
+                      "migrate\" on the store of an earlier version");
     if (unfinished_copy_at_ms)
         return refuse("from", source, "it is an unfinished copy");
     rc = rc ? rc : check_schema_is_known("from", source);

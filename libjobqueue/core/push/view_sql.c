@@ -226,7 +226,7 @@ static location location_of(const jobq__store *store)
  *
  *                        database server               SQLite (has_single_writer, store->file)
  *     jobq__view_begin   compares the databases' ids,  compares the files, sets a savepoint, takes
- *                        unless $pdo passed before     the write lock, creates a missing schema
+ *                        unless $pdo passed before     the write lock, migrates the schema
  *     the caller         inserts the job               inserts the job
  *     jobq__view_end                                   rolls back to the savepoint after an error,
  *                                                      and releases it */
@@ -270,7 +270,7 @@ static bool identify_by_name(jobq__view_op *op, const char *id, int64_t version)
 static bool verify_server_database(jobq__view_op *op, const char *id, int64_t version)
 {
     jobq__store *store = op->connection->parent->store;
-    const bool is_usable = version >= JOBQ__REQUIRED_VERSION; /* an incompatible one reports none */
+    const bool is_usable = version >= JOBQ__SCHEMA_VERSION; /* an incompatible one reports none */
 
     if (strcmp(id, store->database.id) == 0 && version == store->database.version)
         return true;
@@ -338,10 +338,10 @@ int64_t jobq__view_verify_database(jobq__view_op *op)
     return version;
 }
 
-/* Executes SQLite's schema script, one statement at a time. */
-static void create_schema(jobq__view_op *op)
+/* Upgrades SQLite's schema from `version` to the next, one statement at a time. */
+static void run_migration(jobq__view_op *op, int64_t version)
 {
-    const char *rest = op->connection->sql->schema;
+    const char *rest = op->connection->sql->migrations[version];
 
     while (!op->error && strchr(rest, ';')) {
         const size_t length = op->connection->sql->statement_length(rest);
@@ -353,9 +353,9 @@ static void create_schema(jobq__view_op *op)
     }
 }
 
-/* Checks SQLite's schema, and creates it if it is missing. That must go through the application's
- * connection, which may hold the only write lock. A rollback can remove the schema again, and
- * therefore every operation checks for it. */
+/* Checks SQLite's schema, and creates or migrates it. That must go through the application's
+ * connection, which may hold the only write lock. A rollback can undo it again, and therefore every
+ * operation checks. */
 static void ensure_schema(jobq__view_op *op)
 {
     const jobq_tx_dialect *sql = op->connection->sql;
@@ -370,11 +370,13 @@ static void ensure_schema(jobq__view_op *op)
     }
     if (op->error)
         return;
-    if (schema.version == 0 && store->config.migrate) {
-        create_schema(op);
+    if (store->config.migrate &&
+        jobq__schema_classify(schema, store->driver->name, NULL) == JOBQ__SCHEMA_OUTDATED) {
+        for (int64_t version = schema.version; version < JOBQ__SCHEMA_VERSION; version++)
+            run_migration(op, version);
         return;
     }
-    /* This fails if the schema is missing or its version is incompatible. */
+    /* This fails if the schema is missing, outdated or incompatible. */
     keep_error(op, jobq__schema_require(schema, store->driver->name, store->masked_dsn));
 }
 

@@ -27,9 +27,9 @@ int jobq__schema_classify(jobq__schema schema, const char *driver, const char *l
     if (schema.version != 0 && !is_valid(schema))
         return schema_error(driver, location,
                             "the schema version is invalid: restore a backup or use another store");
-    if (schema.version < JOBQ__REQUIRED_VERSION)
+    if (schema.version < JOBQ__SCHEMA_VERSION)
         return JOBQ__SCHEMA_OUTDATED;
-    if (schema.version <= JOBQ__SCHEMA_VERSION)
+    if (schema.version == JOBQ__SCHEMA_VERSION)
         return JOBQ__SCHEMA_CURRENT;
     if (schema.compatible_version <= JOBQ__SCHEMA_VERSION)
         return JOBQ__SCHEMA_NEWER;
@@ -51,8 +51,21 @@ int jobq__schema_require(jobq__schema schema, const char *driver, const char *lo
     snprintf(cause, sizeof(cause),
              "schema version %" PRId64 ", this library needs %d (run `jobqueue migrate`, or set "
              "migrate=true)",
-             schema.version, JOBQ__REQUIRED_VERSION);
+             schema.version, JOBQ__SCHEMA_VERSION);
     return schema_error(driver, location, cause);
+}
+
+int jobq__schema_explain_failure(jobq__schema schema)
+{
+    struct jobq_error cause;
+
+    jobq__error_save(&cause);
+    if (schema.version <= 0 || schema.version >= JOBQ__SCHEMA_VERSION)
+        return cause.code;
+    return jobq__error_set_driver(cause.code, cause.flags, cause.driver, cause.native,
+                                  "cannot migrate the store from schema version %" PRId64
+                                  " to %d: %s",
+                                  schema.version, JOBQ__SCHEMA_VERSION, cause.message);
 }
 
 int jobq__schema_diagnose(jobq__schema schema, const char *driver, jobq_diagnose_params *report)

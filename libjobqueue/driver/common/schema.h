@@ -9,10 +9,7 @@
 #include "driver/driver.h"
 
 enum {
-    JOBQ__SCHEMA_VERSION = 2,
-    /* The oldest schema that this library uses without migrating it. Later versions only replace
-     * PostgreSQL's functions, so the other stores stay at this one. */
-    JOBQ__REQUIRED_VERSION = 1,
+    JOBQ__SCHEMA_VERSION = 3,
     /* A store that this library has migrated can be used by libraries of this schema version or
      * later, which allows rolling deployments. */
     JOBQ__COMPATIBLE_VERSION = 1
@@ -25,8 +22,8 @@ typedef struct {
 } jobq__schema;
 
 enum {
-    JOBQ__SCHEMA_OUTDATED, /* missing or too old: it must be migrated before it is used */
-    JOBQ__SCHEMA_CURRENT,  /* from JOBQ__REQUIRED_VERSION to JOBQ__SCHEMA_VERSION */
+    JOBQ__SCHEMA_OUTDATED, /* missing or older: it must be migrated before it is used */
+    JOBQ__SCHEMA_CURRENT,  /* at JOBQ__SCHEMA_VERSION */
     JOBQ__SCHEMA_NEWER /* usable, but this library must not create, replace or repair any object */
 };
 
@@ -35,6 +32,10 @@ enum {
 int jobq__schema_classify(jobq__schema schema, const char *driver, const char *location);
 /* The same, but an outdated schema is also an error. */
 int jobq__schema_require(jobq__schema schema, const char *driver, const char *location);
+
+/* Adds to the last error that it has stopped the migration of an existing store, which the caller
+ * of a push would not expect. Returns the error's code. */
+int jobq__schema_explain_failure(jobq__schema schema);
 
 /* For `jobqueue doctor`. Returns 1 if the schema is current, so that the driver may compare its
  * objects with its own definitions. Otherwise adds a finding and returns 0 or JOBQ_ENOMEM. */

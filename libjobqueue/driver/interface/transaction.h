@@ -92,7 +92,8 @@ typedef struct {
     const char *empty_begin, *empty_commit;
     const char *queue_add;   /* (queue) creates it unless it exists */
     const char *version_get; /* returns the two numbers of jobq__schema */
-    const char *schema;      /* the statements that create the schema */
+    /* migrations[n] has the statements that upgrade a schema of version n, or create it for 0. */
+    const char *const *migrations;
     /* Returns the length of the first statement in `sql`, or 0 if there is none or no memory. */
     size_t (*statement_length)(const char *sql);
 } jobq_tx_dialect;

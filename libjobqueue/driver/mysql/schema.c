@@ -54,9 +54,10 @@ static const char *const procedures[] = {begin_sql,          end_sql,         st
                                          push_procedure_sql, push_simple_sql, done_sql};
 enum { PROCEDURE_COUNT = JOBQ_ARRAY_LENGTH(procedures) };
 
-/* Each migration upgrades the schema by one version. Missing routines are created afterwards. */
-static const char *const migrations[] = {schema_sql};
-_Static_assert(JOBQ_ARRAY_LENGTH(migrations) == JOBQ__REQUIRED_VERSION, "one for each version");
+/* Each migration upgrades the schema by one version. Missing routines are created afterwards.
+ * Versions 2 and 3 change no table. */
+static const char *const migrations[] = {schema_sql, "", ""};
+_Static_assert(JOBQ_ARRAY_LENGTH(migrations) == JOBQ__SCHEMA_VERSION, "one for each version");
 
 /* If a table was missing and has been created, its `rebuild` query refills it from the jobs. */
 static const struct {
@@ -199,7 +200,7 @@ static int migrate_tables(mysql_store *store)
         if (!exists[i])
             from = 0;
     }
-    for (int64_t i = from; i < JOBQ__REQUIRED_VERSION && rc == 0; i++)
+    for (int64_t i = from; i < JOBQ__SCHEMA_VERSION && rc == 0; i++)
         rc = execute_script(store, migrations[i]);
     for (size_t i = 0; i < MYSQL_TABLE_COUNT && rc == 0; i++)
         if (!exists[i] && tables[i].rebuild)
@@ -207,17 +208,28 @@ static int migrate_tables(mysql_store *store)
     return rc;
 }
 
-static int migrate_all(mysql_store *store)
+static int write_version(mysql_store *store)
 {
     char sql[sizeof(SQL_SCHEMA_VERSION_SET) + 32];
+    int rc = jobq__mysql_query(store, SQL_METADATA_WAIT_LIMIT);
+
+    snprintf(sql, sizeof(sql), SQL_SCHEMA_VERSION_SET, JOBQ__SCHEMA_VERSION,
+             JOBQ__COMPATIBLE_VERSION);
+    rc = rc ? rc : jobq__mysql_query(store, sql);
+    rc = rc ? rc : jobq__mysql_query(store, SQL_METADATA_WAIT_RESET);
+    if (rc < 0)
+        store->broken = true; /* the session may still have the limit */
+    return rc;
+}
+
+static int migrate_all(mysql_store *store)
+{
     int rc = migrate_tables(store);
 
     rc = rc ? rc : create_routines(store);
-    if (rc < 0 || store->schema.version >= JOBQ__REQUIRED_VERSION)
-        return rc;
-    snprintf(sql, sizeof(sql), SQL_SCHEMA_VERSION_SET, JOBQ__REQUIRED_VERSION,
-             JOBQ__COMPATIBLE_VERSION);
-    return jobq__mysql_query(store, sql);
+    if (rc == 0 && store->schema.version < JOBQ__SCHEMA_VERSION)
+        rc = write_version(store);
+    return rc < 0 ? jobq__schema_explain_failure(store->schema) : 0;
 }
 
 /* Calls `change` under the migration lock, unless the schema is newer than this library's. The

@@ -62,10 +62,10 @@ struct pgsql_store {
 
     /* The current call. */
     int64_t deadline_us;
-    bool migrating;    /* changes the advice in a "permission denied" error */
-    bool broken;       /* drop the connection when the call ends */
-    bool sent;         /* the current request was completely written */
-    bool unreplicated; /* the wait for synchronous standbys was cancelled */
+    const char *denied_remedy; /* a migration's advice in a "permission denied" error, or NULL */
+    bool broken;               /* drop the connection when the call ends */
+    bool sent;                 /* the current request was completely written */
+    bool unreplicated;         /* the wait for synchronous standbys was cancelled */
 
     /* The marks (scan_start.c). */
     pgsql_marks queue_marks[PG_CACHED_QUEUES];

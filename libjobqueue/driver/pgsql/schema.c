@@ -20,6 +20,8 @@ static const char *const migrations[] = {
 #include "driver/pgsql/sql/schema.sql.inc"
     ,
 #include "driver/pgsql/sql/migrations/2.sql.inc"
+    ,
+#include "driver/pgsql/sql/migrations/3.sql.inc"
 };
 _Static_assert(JOBQ_ARRAY_LENGTH(migrations) == JOBQ__SCHEMA_VERSION, "one for each version");
 
@@ -101,15 +103,7 @@ int jobq__pgsql_diagnose_version(pgsql_store *store, jobq_diagnose_params *repor
     schema_state state = {0};
     const int rc = read_state(store, &state);
 
-    if (rc < 0)
-        return rc;
-    if (rc == JOBQ__SCHEMA_CURRENT && state.versions.version < JOBQ__SCHEMA_VERSION)
-        return jobq__add_finding(report, JOBQ_DIAGNOSE_NOTE, "schema",
-                                 "run `jobqueue migrate` as the owner of the store's tables",
-                                 "the stored functions are those of schema version %d, and this "
-                                 "library has version %d",
-                                 (int)state.versions.version, JOBQ__SCHEMA_VERSION);
-    return jobq__schema_diagnose(state.versions, "postgresql", report);
+    return rc < 0 ? rc : jobq__schema_diagnose(state.versions, "postgresql", report);
 }
 
 /* Finds the name of the next function definition. `@.` is the placeholder for the schema. */
@@ -159,6 +153,11 @@ static int upgrade(pgsql_store *store, int64_t version)
     return rc ? rc : jobq__pgsql_command(store, routines);
 }
 
+static const char creation_remedy[] =
+    ": grant the role CREATE, select a schema where it has CREATE (such as ?schema=public in the "
+    "DSN), or run `jobqueue migrate` as the owner";
+static const char upgrade_remedy[] = ": run `jobqueue migrate` as the owner of the store's tables";
+
 /* Upgrades the schema if it is outdated or incomplete. It reads the version under the lock, because
  * another process may just have migrated. */
 static int migrate_locked(pgsql_store *store)
@@ -172,16 +171,17 @@ static int migrate_locked(pgsql_store *store)
         return version_status;
     if (version_status == JOBQ__SCHEMA_NEWER) /* its functions must not be replaced by ours */
         return 0;
+    store->denied_remedy = state.versions.version > 0 ? upgrade_remedy : creation_remedy;
     rc = state.schema_exists ? 0 : jobq__pgsql_command(store, SQL_CREATE_SCHEMA);
     rc = rc ? rc : list_missing_routines(store, &missing);
-    if (rc == 0 && (state.versions.version < JOBQ__SCHEMA_VERSION || PQntuples(missing) > 0))
+    if (rc == 0 && (version_status == JOBQ__SCHEMA_OUTDATED || PQntuples(missing) > 0))
         rc = upgrade(store, state.versions.version);
+    store->denied_remedy = NULL;
     PQclear(missing);
-    return rc;
+    return rc < 0 ? jobq__schema_explain_failure(state.versions) : 0;
 }
 
-/* After an error, the caller must end the transaction. */
-static int run_migration(pgsql_store *store)
+int jobq__pgsql_migrate(pgsql_store *store)
 {
     const uint64_t lock_key =
         jobq__hash64(JOBQ__HASH64_START, store->schema, strlen(store->schema));
@@ -192,35 +192,11 @@ static int run_migration(pgsql_store *store)
         jobq__pgsql_add_int(&args, (int64_t)lock_key);
         rc = jobq__pgsql_run_integers(store, SQL_LOCK_MIGRATION, &args, PG_SAFE_TO_RETRY, NULL, 0);
     }
-    store->migrating = true; /* a permission error now suggests granting CREATE */
     rc = rc ? rc : migrate_locked(store);
-    store->migrating = false;
-    return rc ? rc : jobq__pgsql_command(store, SQL_COMMIT);
-}
-
-int jobq__pgsql_migrate(pgsql_store *store)
-{
-    const int rc = run_migration(store);
-
+    rc = rc ? rc : jobq__pgsql_command(store, SQL_COMMIT);
     if (rc < 0)
         store->broken = true; /* disconnecting rolls back */
     return rc;
-}
-
-/* Migrates a schema that is also usable as it is, so no obstacle may fail or delay the caller's
- * operation. The next connection tries again. Fails only if the connection breaks. */
-static int migrate_if_possible(pgsql_store *store)
-{
-    int64_t can_migrate = false;
-    int rc = jobq__pgsql_run_integers(store, SQL_CAN_MIGRATE_AT_ONCE, NULL, PG_SAFE_TO_RETRY,
-                                      &can_migrate, 1);
-
-    if (rc == 0 && can_migrate)
-        rc = run_migration(store);
-    if (rc == 0 || store->broken)
-        return rc;
-    jobq__error_clear();
-    return jobq__pgsql_command(store, SQL_ROLL_BACK_MIGRATION);
 }
 
 int jobq__pgsql_check_push(pgsql_store *store)
@@ -237,8 +213,6 @@ int jobq__pgsql_check_schema(pgsql_store *store, bool may_migrate)
     schema_state state = {0};
     const int rc = read_state(store, &state);
 
-    if (rc == JOBQ__SCHEMA_CURRENT && state.versions.version < JOBQ__SCHEMA_VERSION && may_migrate)
-        return migrate_if_possible(store);
     if (rc != JOBQ__SCHEMA_OUTDATED)
         return rc < 0 ? rc : 0;
     if (may_migrate)

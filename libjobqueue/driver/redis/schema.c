@@ -18,7 +18,7 @@ int jobq__redis_query_schema(rds_store *store, bool migrate, jobq__schema *schem
 
     if (migrate) {
         jobq__redis_begin_script(store, RDS_SCRIPT_SCHEMA, NULL, 0, /* argc */ 2);
-        jobq__redis_add_int(&store->conn, JOBQ__REQUIRED_VERSION);
+        jobq__redis_add_int(&store->conn, JOBQ__SCHEMA_VERSION);
         jobq__redis_add_int(&store->conn, JOBQ__COMPATIBLE_VERSION);
     } else {
         jobq__redis_add_get(store, ":schema");

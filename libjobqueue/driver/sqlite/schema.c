@@ -29,9 +29,14 @@ static const char first_version[] =
     /* clang-format on */
     ;
 
-/* Each migration upgrades the schema by one version and redefines jobqueue_schema_version. */
-static const char *const migrations[] = {first_version};
-_Static_assert(JOBQ_ARRAY_LENGTH(migrations) == JOBQ__REQUIRED_VERSION, "one for each version");
+/* Each migration upgrades the schema by one version and redefines jobqueue_schema_version. No
+ * SQLite store has version 2, which concerns only PostgreSQL. */
+static const char *const migrations[] = {
+    first_version,
+    "",
+#include "driver/sqlite/sql/migrations/3.sql.inc"
+};
+_Static_assert(JOBQ_ARRAY_LENGTH(migrations) == JOBQ__SCHEMA_VERSION, "one for each version");
 
 /* Returns the query's value, which must not be negative, or an error code. */
 static int query_integer(sqlite_store *store, const char *sql)
@@ -76,7 +81,7 @@ static int run_migrations(sqlite3 *db, int from_version)
 {
     int code = SQLITE_OK;
 
-    for (int i = from_version; i < JOBQ__REQUIRED_VERSION && !code; i++)
+    for (int i = from_version; i < JOBQ__SCHEMA_VERSION && !code; i++)
         code = sqlite3_exec(db, migrations[i], NULL, NULL, NULL);
     return code;
 }
@@ -98,7 +103,7 @@ int jobq__sqlite_migrate(sqlite_store *store)
         rc = state;
     else if (state == JOBQ__SCHEMA_OUTDATED &&
              run_migrations(store->db, (int)schema.version) != SQLITE_OK)
-        rc = jobq__sqlite_error(store, "creating the schema");
+        rc = jobq__sqlite_error(store, "migrating the schema");
     return jobq__sqlite_end_transaction(store, rc);
 }
 
@@ -150,10 +155,8 @@ static size_t statement_length(const char *sql)
     return 0;
 }
 
-_Static_assert(JOBQ__REQUIRED_VERSION == 1, "jobq_tx_dialect.schema must include every migration");
-
 /* The statements include the schema: while the application's transaction has the write lock, the
- * library's own connection could not create missing tables. */
+ * library's own connection could not create or migrate the tables. */
 const jobq_tx_dialect jobq__sqlite_tx_dialect = {
     JOBQ__SQL_TX_QUERIES,
     .takes_groups = true,
@@ -168,7 +171,7 @@ const jobq_tx_dialect jobq__sqlite_tx_dialect = {
     .queue_add = SQL_TX_QUEUE_ADD,
     .has_schema = SQL_HAS_TABLES,
     .version_get = SQL_GET_SCHEMA_VERSION,
-    .schema = first_version,
+    .migrations = migrations,
     .statement_length = statement_length,
 };
 

@@ -16,7 +16,7 @@ from clients import Database, open_database
 from conftest import wait_for
 from jobqueue import DuplicateJob, Queue, QueueFull, StoreError
 from jobqueue._queue.view import View
-from stores import fresh_store
+from stores import fresh_store, with_option
 
 on_servers = pytest.mark.parametrize("store", ["postgres", "mariadb"])
 on_postgres = pytest.mark.parametrize("store", ["postgres"])
@@ -156,6 +156,29 @@ def test_a_newer_compatible_schema_needs_no_second_connection(
     id = View(unreachable, db.connection, is_derived=True).push("a")
     db.connection.commit()
     assert queue.find(id)
+
+
+@pytest.mark.parametrize("store", ["sqlite", "postgres", "mariadb"])
+@pytest.mark.parametrize("is_derived", [False, True])
+def test_migrates_an_older_schema_although_the_transaction_has_written(
+    db: Database, dsn: str, store: str, schema: str, is_derived: bool
+) -> None:
+    if store == "sqlite":
+        db.execute("DROP VIEW jobqueue_schema_version")
+        columns = "1 AS version, 1 AS compatible_version"
+        db.execute(f"CREATE VIEW jobqueue_schema_version AS SELECT {columns}")
+    elif store == "postgres":
+        db.execute(f"ALTER TABLE {schema}.jobqueue_schema_version ALTER version SET DEFAULT 2")
+    else:
+        db.execute("ALTER TABLE jobqueue_control COMMENT 'schema_version=1 compatible_version=1'")
+    db.connection.commit()
+    db.insert(1)
+    strict = Queue(with_option(dsn, "migrate=false"))
+    with pytest.raises(StoreError, match="run `jobqueue migrate`"):
+        View(strict, db.connection, is_derived=is_derived).push("a")
+    id = View(Queue(dsn), db.connection, is_derived=is_derived).push("a")
+    db.connection.commit()
+    assert db.committed_values() == [1] and strict.find(id)
 
 
 @pytest.mark.parametrize("store", ["sqlite", "postgres", "mariadb"])

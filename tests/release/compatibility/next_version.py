@@ -19,7 +19,7 @@ FIELD = "field-of-the-next-version"
 VERSIONS = dict(
     re.findall(r"JOBQ__(\w+)_VERSION = (\d+)", (SOURCES / "driver/common/schema.h").read_text())
 )
-CURRENT, REQUIRED, COMPATIBLE = (int(VERSIONS[key]) for key in ("SCHEMA", "REQUIRED", "COMPATIBLE"))
+CURRENT, COMPATIBLE = int(VERSIONS["SCHEMA"]), int(VERSIONS["COMPATIBLE"])
 NEXT = CURRENT + 1
 
 Edit = tuple[str, str, str]  # a file, a regular expression and its replacement
@@ -27,8 +27,6 @@ Edit = tuple[str, str, str]  # a file, a regular expression and its replacement
 
 def add_migration(driver: str, statements: list[str]) -> Edit:
     literal = json.dumps("".join(f"{statement};\n" for statement in statements))
-    if driver != "pgsql":  # the versions in between have changed nothing there
-        literal = '"", ' * (CURRENT - REQUIRED) + literal
     pattern = r"(?s)(migrations\[\] = \{.*?)(\};)"
     return f"driver/{driver}/schema.c", pattern, r"\1, " + literal.replace("\\", r"\\") + r"\2"
 
@@ -59,13 +57,10 @@ def schema_edits(compatible: int) -> list[Edit]:
         postgres.append(f"ALTER INDEX {index} RENAME TO jobqueue_compatible_{NEXT}")
     return [
         ("driver/common/schema.h", r"(JOBQ__SCHEMA_VERSION = )\d+", rf"\g<1>{NEXT}"),
-        ("driver/common/schema.h", r"(JOBQ__REQUIRED_VERSION = )\d+", rf"\g<1>{NEXT}"),
         ("driver/common/schema.h", r"(JOBQ__COMPATIBLE_VERSION = )\d+", rf"\g<1>{compatible}"),
         add_migration("sqlite", sqlite),
         add_migration("pgsql", postgres),
         add_migration("mysql", add_column_to_every_table("mysql")),
-        # These tests do not create the schema through an application's transaction.
-        ("driver/sqlite/schema.c", r"_Static_assert\(JOBQ__REQUIRED_VERSION == 1, .*", ""),
     ]
 
 
@@ -103,7 +98,8 @@ def build(directory: Path, compatible: int) -> Path:
         text, count = re.subn(pattern, replacement, (copy / name).read_text(), count=1)
         assert count, f"{name} no longer contains {pattern}"
         (copy / name).write_text(text)
-    files = {"driver/common/schema.c", "driver/redis/schema.c", *(name for name, _, _ in edits)}
+    files = {"core/push/view_sql.c", "driver/common/schema.c", "driver/redis/schema.c"}
+    files |= {name for name, _, _ in edits}
     command = [
         *make_variables("$(CC)"),
         f"-I{copy}",

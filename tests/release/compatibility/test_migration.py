@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""A store of schema version 1 takes pushes and runs jobs whether or not it can be migrated."""
+"""The stores of earlier releases are migrated whole, or else left as they are with an error."""
 from __future__ import annotations
 
 import os
@@ -17,15 +17,17 @@ import psycopg
 import pytest
 from clients import Mariadb, Sqlite
 from dumps import FILES, HERE, empty_store, expected_output, run
+from next_version import COMPATIBLE, CURRENT
 from stores import private_server, with_option
 
 from jobqueue import Queue, StoreError
-from jobqueue._queue.view import View
 
 pytestmark = pytest.mark.slow
 
-RELEASE, EARLY = HERE / "0.1.0", HERE / "0.1.0-early"
-both_layouts = pytest.mark.parametrize("release", [EARLY, RELEASE], ids=lambda path: path.name)
+EARLY, RELEASE = HERE / "0.1.0-early", HERE / "0.2.0"
+each_release = pytest.mark.parametrize(
+    "release", [EARLY, HERE / "0.1.0", RELEASE], ids=lambda path: path.name
+)
 
 READ_VIEW = "SELECT count(*) FROM jobqueue.jobqueue_jobs"
 LOCK_LIKE_PG_DUMP = "LOCK jobqueue.jobqueue_schema_version IN ACCESS SHARE MODE"
@@ -80,7 +82,7 @@ def create_user(dsn: str) -> str:
 
 
 def is_migrated(dsn: str) -> bool:
-    return query(dsn, VERSION) != [1]
+    return query(dsn, VERSION) == [CURRENT]
 
 
 def schema_findings(dsn: str) -> list[str]:
@@ -123,43 +125,99 @@ def half_done_migration(dsn: str) -> Iterator[subprocess.Popen[bytes]]:
 
 
 @pytest.mark.parametrize("kind", FILES)
-def test_store_is_drained_without_migrating(kind: str) -> None:
+def test_store_is_refused_with_migrate_off_until_it_is_migrated(kind: str) -> None:
     with empty_store(kind) as store:
         store.load(RELEASE)
         store.dsn = with_option(store.dsn, "migrate=false")
+        with pytest.raises(StoreError, match=f"needs {CURRENT} .run `jobqueue migrate`"):
+            Queue(store.dsn).push("work")
+        run(os.environ["JOBQUEUE_BIN"], "migrate", f"--dsn={store.dsn}", env=store.environment())
         assert store.run_script("drain.py") == expected_output(RELEASE)
 
 
-@pytest.mark.parametrize("kind", ["sqlite", "redis", "mariadb"])
-def test_migrate_leaves_a_store_without_new_formats_at_version_1(kind: str) -> None:
+@pytest.mark.parametrize("kind", FILES)
+def test_first_use_records_both_versions(kind: str) -> None:
+    marker = {
+        "sqlite": f"SELECT {CURRENT} AS version, {COMPATIBLE} AS compatible_version",
+        "redis": f"schema-{CURRENT} compatible-{COMPATIBLE}",
+        "postgres": f"DEFAULT {CURRENT} NOT NULL,\n    compatible_version integer DEFAULT {COMPATIBLE}",
+        "mariadb": f"schema_version={CURRENT} compatible_version={COMPATIBLE}",
+    }
     with empty_store(kind) as store:
         store.load(RELEASE)
-        Queue(store.dsn).migrate()
-        marker = {
-            "sqlite": "SELECT 1 AS version, 1 AS compatible_version",
-            "redis": "schema-1 compatible-1",
-            "mariadb": "schema_version=1 compatible_version=1",
-        }
+        Queue(store.dsn).stats("new")
         assert marker[kind] in store.dump()
 
 
-@pytest.mark.parametrize("kind, client", [("sqlite", Sqlite), ("mariadb", Mariadb)])
-def test_push_through_the_applications_connection(kind: str, client: type[Sqlite]) -> None:
-    """rule B14: the store's user does not exist, so a second connection would fail."""
-    with empty_store(kind) as store:
+def test_copy_asks_for_the_migration_of_its_source(tmp_path: Path) -> None:
+    with empty_store("sqlite") as store:
         store.load(RELEASE)
-        queue = Queue(store.dsn.replace("//jobqueue@", "//unknown@"))
-        with closing(client(store.dsn)) as db:
-            db.insert(1)
-            job_id = View(queue, db.connection, is_derived=True).push("work")
-            db.connection.commit()
-        assert Queue(store.dsn).find(job_id)
+        command = [os.environ["JOBQUEUE_BIN"], "copy", store.dsn, f"sqlite:{tmp_path}/new.db"]
+        result = subprocess.run(command, capture_output=True, text=True, check=False)
+        assert result.returncode != 0 and '"jobqueue migrate"' in result.stderr
+
+
+# ---- SQLite --------------------------------------------------------------------------------------
+
+
+def test_migration_that_the_application_rolls_back_is_repeated() -> None:
+    with empty_store("sqlite") as store:
+        store.load(RELEASE)
+        with closing(Sqlite(store.dsn)) as db:
+            view = Queue(store.dsn, queue="new").using(db.connection)
+            for end in db.connection.rollback, db.connection.commit:
+                db.insert(1)
+                view.push("work")
+                end()
+        assert Queue(with_option(store.dsn, "migrate=false")).stats("new").ready == 1
+
+
+def test_migration_does_not_interrupt_a_cursor_of_the_application() -> None:
+    with empty_store("sqlite") as store:
+        store.load(RELEASE)
+        with closing(Sqlite(store.dsn)) as db, db.connection:
+            for n in range(5):
+                db.insert(n)
+            view = Queue(store.dsn, queue="new").using(db.connection)
+            for (n,) in db.connection.execute("SELECT n FROM app"):
+                view.push("work", n)
+        assert Queue(store.dsn).stats("new").ready == 5
+
+
+# ---- MariaDB -------------------------------------------------------------------------------------
+
+
+@pytest.fixture
+def mariadb() -> Iterator[str]:
+    with empty_store("mariadb") as store:
+        store.load(RELEASE)
+        yield store.dsn
+
+
+def test_user_without_the_privilege_is_told_to_migrate(mariadb: str) -> None:
+    with closing(Mariadb(mariadb)) as db:
+        db.execute("CREATE USER web")
+        db.execute("GRANT SELECT, INSERT, UPDATE, DELETE, EXECUTE ON * TO web")
+    user = mariadb.replace("//jobqueue@", "//web@")
+    with pytest.raises(StoreError, match=r"cannot migrate .* version 1 .*`jobqueue migrate`"):
+        assert_runs_a_job(user)
+    Queue(mariadb).migrate()
+    assert_runs_a_job(user)
+
+
+def test_migration_stops_waiting_for_a_reader_before_workers_time_out(mariadb: str) -> None:
+    """Until then, every statement that reads the table waits too."""
+    with closing(Mariadb(mariadb)) as reader:
+        reader.execute("SELECT * FROM jobqueue_control")
+        with pytest.raises(StoreError, match=r"cannot migrate .*Lock wait timeout"):
+            assert_runs_a_job(mariadb)
+    assert_runs_a_job(mariadb)
 
 
 # ---- PostgreSQL ----------------------------------------------------------------------------------
 
 
-@both_layouts
+@each_release
 def test_first_use_installs_the_functions_of_a_new_store(dsn: str, server: str) -> None:
     new = create_database(server)
     for database in dsn, new:
@@ -168,7 +226,7 @@ def test_first_use_installs_the_functions_of_a_new_store(dsn: str, server: str) 
     assert set(query(dsn, FUNCTIONS)) >= set(query(new, FUNCTIONS))
 
 
-@both_layouts
+@each_release
 def test_processes_that_start_together_all_push(dsn: str) -> None:
     def push(_: int) -> str:
         return run(os.environ["JOBQUEUE_BIN"], "push", "work", "--queue=new", f"--dsn={dsn}")
@@ -178,64 +236,41 @@ def test_processes_that_start_together_all_push(dsn: str) -> None:
     assert is_migrated(dsn) and Queue(dsn).stats("new").ready == 8
 
 
-@both_layouts
-def test_dispatch_needs_no_second_connection_before_or_after_the_migration(dsn: str) -> None:
-    """rule B14. The open transaction does not hold up the migration either."""
-    queue = Queue(dsn.replace("//jobqueue@", "//unknown@"), queue="new")
+@each_release
+def test_transaction_that_has_pushed_does_not_hold_up_the_migration(dsn: str) -> None:
     with psycopg.connect(dsn) as connection:
-        view = View(queue, connection, is_derived=True)
-        view.push("work")
-        view.push_many([("work", 1), ("work", 2)])
-        Queue(dsn).stats("new")
-        assert is_migrated(dsn)
-        view.push("work", unique="key")
-    with psycopg.connect(dsn) as connection:
-        View(queue, connection, is_derived=True).push_many([("work", 1), ("work", 2)])
-    assert Queue(dsn).stats("new").ready == 6
+        connection.execute("SELECT jobqueue.jobqueue_push('new', 'work', '{}')")
+        Queue(dsn).migrate()
+    assert is_migrated(dsn) and Queue(dsn).stats("new").ready == 1
 
 
 @pytest.mark.parametrize("statement", [READ_VIEW, LOCK_LIKE_PG_DUMP], ids=["view", "backup"])
-def test_long_reader_postpones_the_migration_and_delays_no_push(dsn: str, statement: str) -> None:
+def test_long_reader_fails_the_migration_until_it_ends(dsn: str, statement: str) -> None:
     with psycopg.connect(dsn) as reader:
         reader.execute(statement)
-        # A migration would wait for its lock for longer than this.
-        assert_runs_a_job(with_option(dsn, "read_timeout=2.5"))
+        with pytest.raises(StoreError, match=r"cannot migrate .* version 2 .*lock timeout"):
+            assert_runs_a_job(dsn)
         assert not is_migrated(dsn)
-        with pytest.raises(StoreError, match="lock timeout"):
-            Queue(dsn).migrate()
     assert_runs_a_job(dsn)
     assert is_migrated(dsn)
 
 
-def test_store_is_not_migrated_with_migrate_off(dsn: str) -> None:
-    strict = with_option(dsn, "migrate=false")
-    assert_runs_a_job(strict)
-    assert not is_migrated(dsn) and schema_findings(strict) == ["note"]
-    Queue(strict).migrate()
-    assert is_migrated(dsn) and schema_findings(strict) == []
+def test_role_that_may_not_migrate_is_told_who_can(dsn: str) -> None:
+    with pytest.raises(
+        StoreError, match=r"cannot migrate .*\): run `jobqueue migrate` as the owner"
+    ):
+        assert_runs_a_job(create_user(dsn))
+    assert not is_migrated(dsn)
 
 
-def test_role_that_may_not_migrate_uses_the_store(dsn: str) -> None:
-    user = create_user(dsn)
-    assert_runs_a_job(user)
-    assert not is_migrated(dsn) and schema_findings(user) == ["note"]
-    with pytest.raises(StoreError, match="must be owner"):
-        Queue(user).migrate()
-
-
-@pytest.mark.parametrize("release", [EARLY], ids=["early"])
+@each_release
 def test_role_may_execute_the_functions_that_the_migration_adds(dsn: str) -> None:
     user = create_user(dsn)
     Queue(dsn).migrate()
     assert_runs_a_job(user)
 
 
-def test_read_only_session_reads_the_store(dsn: str) -> None:
-    query(dsn, f"ALTER DATABASE {dsn.rpartition('/')[2]} SET default_transaction_read_only = on")
-    assert Queue(dsn).stats("limited").blocked == 3
-
-
-def test_failed_migration_is_rolled_back_and_fails_no_push(dsn: str) -> None:
+def test_failed_migration_is_rolled_back(dsn: str) -> None:
     query(
         dsn,
         """CREATE FUNCTION refuse() RETURNS event_trigger LANGUAGE plpgsql
@@ -243,11 +278,13 @@ def test_failed_migration_is_rolled_back_and_fails_no_push(dsn: str) -> None:
            CREATE EVENT TRIGGER refuse ON ddl_command_start WHEN TAG IN ('CREATE VIEW')
            EXECUTE FUNCTION refuse()""",
     )
-    assert_runs_a_job(dsn)
-    assert not is_migrated(dsn)
+    functions = set(query(dsn, FUNCTIONS))
+    with pytest.raises(StoreError, match="cannot migrate"):
+        assert_runs_a_job(dsn)
+    assert not is_migrated(dsn) and set(query(dsn, FUNCTIONS)) == functions
 
 
-@both_layouts
+@each_release
 def test_killed_migration_is_repeated(dsn: str) -> None:
     with half_done_migration(dsn) as process:
         process.kill()

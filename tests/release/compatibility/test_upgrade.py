@@ -23,7 +23,7 @@ from urllib.parse import parse_qs, urlsplit
 import application
 import next_version
 import pytest
-from next_version import COMPATIBLE, CURRENT, FIELD, NEXT, REQUIRED
+from next_version import COMPATIBLE, CURRENT, FIELD, NEXT
 from stores import STORES, fresh_store, with_option
 
 from jobqueue import Queue
@@ -252,8 +252,7 @@ def test_old_version_refuses_an_incompatible_schema_and_loses_nothing(
     job_id = jobqueue(OLD, dsn, "push", "work", '"before"').strip()
     strict = with_option(dsn, "migrate=false")
     refusal = jobqueue(incompatible, strict, "push", "work", succeeds=False)
-    stored = CURRENT if dsn.startswith("postgresql") else REQUIRED
-    assert f"schema version {stored}, this library needs {NEXT}" in refusal
+    assert f"schema version {CURRENT}, this library needs {NEXT}" in refusal
 
     jobqueue(incompatible, dsn, "migrate")
 

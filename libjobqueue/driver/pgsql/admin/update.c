@@ -7,7 +7,6 @@
 
 int jobq__pgsql_update_jobs(void *store, jobq_update_params *params)
 {
-    const char *sql = params->action == JOBQ_UPDATE_RETRY ? SQL_RETRY_JOBS : SQL_UPDATE_JOBS;
     pgsql_params args = {0};
     pgsql_rows rows;
     int rc;
@@ -24,8 +23,8 @@ int jobq__pgsql_update_jobs(void *store, jobq_update_params *params)
     jobq__pgsql_add_bytes(&args, params->edit.header);
     jobq__pgsql_add_bytes(&args, params->edit.body);
     jobq__pgsql_add_bytes(&args, params->edit.history);
-    rc = jobq__pgsql_call(store, sql, &args, params->dry_run ? PG_SAFE_TO_RETRY : PG_REPORT_UNKNOWN,
-                          &rows);
+    rc = jobq__pgsql_call(store, SQL_UPDATE_JOBS, &args,
+                          params->dry_run ? PG_SAFE_TO_RETRY : PG_REPORT_UNKNOWN, &rows);
     if (rc < 0)
         return rc;
     for (int i = 0; i < (int)params->count && i < PQntuples(rows.res); i++)

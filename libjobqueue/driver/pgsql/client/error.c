@@ -103,9 +103,6 @@ bool jobq__pgsql_is_transient(const PGresult *res)
            jobq__pgsql_state_is(res, "40P01" /* deadlock */);
 }
 
-static const char migration_remedy[] =
-    ": grant the role CREATE, select a schema where it has CREATE (such as ?schema=public in the "
-    "DSN), or run `jobqueue migrate` as the owner";
 static const char access_remedy[] =
     ": grant the role USAGE on the store's schema and sequences, EXECUTE on its functions, and "
     "SELECT, INSERT, UPDATE, DELETE on its tables";
@@ -128,7 +125,7 @@ int jobq__pgsql_server_error(pgsql_store *store, const PGresult *res, bool in_do
             "postgresql: %s (%s); the write may or may not have been committed", message, state);
     }
     if (jobq__pgsql_state_is(res, "42501" /* insufficient privilege */))
-        remedy = store->migrating ? migration_remedy : access_remedy;
+        remedy = store->denied_remedy ? store->denied_remedy : access_remedy;
     i = find_mapping(state);
     store->broken |= error_map[i].disconnect || PQstatus(store->conn) == CONNECTION_BAD;
     return jobq__error_set_driver(error_map[i].code, error_map[i].flags, "postgresql",

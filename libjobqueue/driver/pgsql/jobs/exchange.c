@@ -11,7 +11,7 @@
 enum { LISTENER_LINGER_US = 1000000 };
 
 /* The first row holds a summary, and the reserved jobs follow. The summary is an array of integers
- * that is consumed from left to right: six scalars, each queue's status, how each queue's scan
+ * that is consumed from left to right: five scalars, each queue's status, how each queue's scan
  * ended, and the accepted settlements. */
 static int read_result(pgsql_store *store, PGresult *res, jobq_exchange *exchange,
                        size_t queue_count, int64_t nonce)
@@ -29,7 +29,6 @@ static int read_result(pgsql_store *store, PGresult *res, jobq_exchange *exchang
     next_delayed_ms = jobq__pgsql_array_int(&summary);
     exchange->control_version = store->control_version = jobq__pgsql_array_int(&summary);
     exchange->running_stored = jobq__pgsql_array_int(&summary) != 0;
-    jobq__pgsql_array_int(&summary); /* the answer to max_started, which is for 0.1.0 */
     for (size_t i = 0; i < queue_count; i++) {
         const jobq_queue_status status = jobq__pgsql_read_status(&summary);
 

@@ -4,7 +4,7 @@
 -- marker of an older version is replaced.
 --
 --   KEYS[1]  "{prefix}"
---   ARGV[1]  schema version that this library requires
+--   ARGV[1]  this library's schema version
 --   ARGV[2]  lowest compatible version
 --
 -- Returns the stored marker, "schema-VERSION compatible-VERSION".

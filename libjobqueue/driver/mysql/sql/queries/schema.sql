@@ -6,6 +6,14 @@
 -- name: schema_version_set
 ALTER TABLE jobqueue_control COMMENT = 'jobqueue schema_version=%d compatible_version=%d';
 
+-- name: metadata_wait_limit
+-- While ALTER TABLE waits for a transaction that has read the table, all workers wait behind it. It
+-- gives up as soon as a wait for a row would, which lets them continue until the driver retries.
+SET SESSION lock_wait_timeout = @@innodb_lock_wait_timeout;
+
+-- name: metadata_wait_reset
+SET SESSION lock_wait_timeout = DEFAULT;
+
 -- name: server_info
 -- schema_version has trailing text, as in "3 compatible_version=2", so the driver reads only the
 -- leading number. MAX() makes the query return a row even if the table does not exist yet.

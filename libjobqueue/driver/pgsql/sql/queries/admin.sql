@@ -15,31 +15,6 @@ SELECT * FROM @.update_jobs(
     :header, :body, :history
 );
 
--- name: retry_jobs
--- update_jobs() makes every retried job due now. If a job was cancelled before it started, this
--- gives it its due time back, before the commit lets a worker see it. That needs no function which
--- a store of 0.1.0 lacks. job_info() is STABLE, so it reads the jobs as they were before.
--- params: ids, action, states, only_plain, dry_run, fresh, fences, header, body, history
-SELECT CASE
-    WHEN retried.result = 0 AND early.id IS NOT NULL AND NOT :dry_run
-        THEN (SELECT * FROM @.reschedule(ARRAY[early.id], -1, early.available_at))
-    ELSE retried.result
-END
-FROM ROWS FROM (
-        pg_catalog.unnest(:ids::text[]),
-        @.update_jobs(:ids, :action, :states, :only_plain, :dry_run, :fresh, :fences,
-            :header, :body, :history)
-    ) WITH ORDINALITY AS retried(id, result, i)
-    LEFT JOIN (
-        SELECT id, available_at
-        FROM @.job_info(@.find_seqs(:ids, NULL), NULL, NULL, true, true, @.now_ms())
-        WHERE reason = {REASON_CANCELLED}
-            AND coalesce(greatest(failures, crashes, releases, suspensions), 0) = 0
-            AND available_at > @.now_ms()
-        OFFSET 0
-    ) AS early ON early.id = retried.id
-ORDER BY retried.i;
-
 -- name: change_queue
 -- params: source, target, dead, dry_run, ids, fences, times
 SELECT * FROM @.change_queue(:source, :target, :dead, :dry_run, :ids, :fences, :times);

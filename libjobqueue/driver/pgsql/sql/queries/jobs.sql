@@ -37,7 +37,7 @@ SELECT * FROM @.exchange(
     :due_mark,
     :listener_key, :deregister, :wakeups,
     :running_seqs, :running_nonces,
-    max_started => 0, skip_locked => :skip_locked);
+    skip_locked => :skip_locked);
 
 -- name: attachments
 -- params: queue, id, worker_id, seq, nonce, keys, values, only_new, awaited, read, no_wait

@@ -20,25 +20,6 @@ SELECT
     {default_of_version_column(2)} AS compatible_version,
     pg_catalog.to_regnamespace('{SCHEMA}') IS NOT NULL AS schema_exists;
 
--- name: can_migrate_at_once
--- Whether this session may migrate, and would wait for no reader of the two relations that every
--- migration locks. pg_dump is such a reader for as long as it runs. Another migration is worth
--- waiting for. The operators are qualified as above.
-SELECT pg_catalog.pg_has_role(relowner, 'USAGE')
-    AND pg_catalog.has_schema_privilege(relnamespace, 'CREATE')
-    AND NOT pg_catalog.current_setting('transaction_read_only')::boolean
-    AND NOT EXISTS (
-        SELECT
-        FROM pg_catalog.pg_locks AS held
-        JOIN pg_catalog.pg_database AS db ON db.oid OPERATOR(pg_catalog.=) held.database
-        WHERE db.datname OPERATOR(pg_catalog.=) pg_catalog.current_database()
-            AND held.relation OPERATOR(pg_catalog.=) ANY (ARRAY[
-                versions.oid, pg_catalog.to_regclass('{SCHEMA}.jobqueue_jobs')::pg_catalog.oid])
-            AND held.granted
-            AND held.mode OPERATOR(pg_catalog.<>) 'AccessExclusiveLock')
-FROM pg_catalog.pg_class AS versions
-WHERE versions.oid OPERATOR(pg_catalog.=) pg_catalog.to_regclass('@.schema_version');
-
 -- name: begin_migration
 -- If this client is frozen or cut off, the timeout releases its locks before the clients that wait
 -- for them reach the default read_timeout.
@@ -46,9 +27,6 @@ BEGIN ISOLATION LEVEL READ COMMITTED;
 SET LOCAL search_path = pg_catalog, pg_temp;
 SET LOCAL standard_conforming_strings = on;
 SET LOCAL idle_in_transaction_session_timeout = '3s';
-
--- name: roll_back_migration
-ROLLBACK;
 
 -- name: lock_migration
 -- params: lock_key

@@ -126,10 +126,9 @@ END $$;
 CREATE OR REPLACE FUNCTION @.retry_dead(job_seq bigint, now_ms bigint, fresh boolean) RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
+    needs_round boolean := @.journal_changes(ARRAY[job_seq], {JOB_EVENT_RETRIED});
     job record;
 BEGIN
-    PERFORM @.journal_changes(ARRAY[job_seq], {JOB_EVENT_RETRIED});
-
     -- A cancelled job occupies capacity again.
     PERFORM @.free_capacity(queue, -1)
     FROM @.job
@@ -138,7 +137,13 @@ BEGIN
 
     UPDATE @.job j SET
         state = {LIVE},
-        available_at = now_ms,
+        -- A job that was cancelled before it started keeps a due time that is still ahead.
+        available_at = CASE
+            WHEN reason = {REASON_CANCELLED}
+                AND coalesce(greatest(failures, crashes, releases, suspensions), 0) = 0
+                THEN greatest(available_at, now_ms)
+            ELSE now_ms
+        END,
         deadline_base = now_ms, -- Relative deadlines count from this time.
         -- Restore the rank and the group with which the job was pushed. It must pass its limits
         -- again.
@@ -164,7 +169,7 @@ BEGIN
         due_since = NULL,
         awaited = NULL
     WHERE seq = job_seq
-    RETURNING queue, rank, length(body) AS size, group_name, has_attachments INTO job;
+    RETURNING queue, rank, available_at, length(body) AS size, group_name, has_attachments INTO job;
 
     IF fresh AND job.has_attachments THEN
         PERFORM @.delete_attachments(job.queue, job_seq);
@@ -172,11 +177,12 @@ BEGIN
     END IF;
 
     PERFORM @.add_entry(job_seq, job.queue, job.rank,
-        due_at => now_ms,
+        due_at => job.available_at,
         body_size => job.size,
         now_ms => now_ms,
         needs_admission => job.group_name IS NOT NULL);
-    PERFORM @.notify_queue(job.queue, due_at => now_ms, now_ms => now_ms);
+    PERFORM @.notify_queue(job.queue,
+        due_at => CASE WHEN needs_round THEN now_ms ELSE job.available_at END, now_ms => now_ms);
 END $$;
 
 -- ---- deleting -----------------------------------------------------------------------------------

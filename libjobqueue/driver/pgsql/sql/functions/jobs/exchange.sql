@@ -11,7 +11,7 @@
 -- The first row contains only `summary`. The other rows are the reserved jobs in delivery order.
 -- `summary` is one flat array of integers, which read_result() in exchange.c splits into:
 --
---   six values      listed in step 6
+--   five values     listed in step 6
 --   statuses        for each queue, whether it needs a round:
 --                     [flags, due_at, claimed_until]  the result of queue_status()
 --                     [-1, 0, 0]                      not reported: earlier queues filled the batch
@@ -39,9 +39,6 @@ CREATE OR REPLACE FUNCTION @.exchange(
     listener_key bigint, deregister boolean, wakeups text[],
     -- The new running list.
     running_seqs bigint[], running_nonces bigint[],
-    -- A worker of 0.1.0 offers to have this many of the reserved jobs listed as running. The
-    -- function declines, and leaves the list alone. That worker then lists them in its next call.
-    max_started bigint,
     -- Raise lock_not_available if another transaction has locked a finished job. That rolls back
     -- the whole call, and exchange.c handles the error. This function skips nothing itself.
     skip_locked boolean DEFAULT false
@@ -90,7 +87,7 @@ BEGIN
     -- 1. Record which jobs the worker has started.
     -- `rescued` means that its lease expired and its jobs were requeued. running_stored then stays
     -- false, which tells the worker not to run them.
-    IF cardinality(running_seqs) > 0 AND max_started = 0 THEN
+    IF cardinality(running_seqs) > 0 THEN
         UPDATE @.worker AS worker
         SET
             running_seq = running_seqs,
@@ -274,8 +271,7 @@ BEGIN
             LIMIT 1
         )),
         (SELECT control.version FROM @.control AS control),
-        running_stored::int,
-        0 -- How many jobs were listed for max_started.
+        running_stored::int
     ] || statuses || scans || settled_seqs || settled_nonces;
     RETURN NEXT;
     IF reserved_seqs = '{}' THEN
