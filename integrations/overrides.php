@@ -46,7 +46,7 @@ function findProblem(ReflectionMethod $method): ?string
 
 $files = new RecursiveDirectoryIterator(realpath($directory), FilesystemIterator::SKIP_DOTS);
 $paths = array_keys(iterator_to_array(new RecursiveIteratorIterator($files)));
-$paths = [...preg_grep('/\.php$/', $paths), ...glob("$argv[2]/../shared/*.php")];
+$paths = [...preg_grep('/\.php$/', $paths), ...glob(__DIR__ . '/composer/src/Shared/*.php')];
 foreach ($paths as $path) {
     require_once $path;
     if (preg_match('/new class\b[^{]*\b(extends|implements)\b/', file_get_contents($path))) {

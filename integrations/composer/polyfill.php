@@ -6,7 +6,7 @@
 // fills in their names as the arguments at the end of this file.
 //
 // The types get a Composer ClassLoader of their own, because the simpler ways have drawbacks:
-// - With a class map in composer.json, an application with two jobqueue packages would get a warning for each type.
+// - With a class map in composer.json, a script that preloads that map would redeclare the types of the extension.
 // - With a plain autoload function, PHPStan would prefer these declarations to the documented stubs.
 
 (static function (string ...$types): void {

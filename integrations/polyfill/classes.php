@@ -2,7 +2,7 @@
 
 // SPDX-License-Identifier: MIT
 // The classes of the extension that also work without it. php-ext/classes/stubs/ documents them.
-// tools/generate/polyfill.php adds all other types, and writes the result to each Composer package.
+// tools/generate/polyfill.php adds all other types, and writes the result to integrations/composer/.
 
 namespace JobQueue;
 

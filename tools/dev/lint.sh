@@ -19,7 +19,7 @@ c_files() {
 
 python_files() { find "$ROOT"/{setup.py,python-ext,examples,integrations,tests,tools} -name '*.py' -o -name '*.pyi' | grep -v /build/ | sort; }
 
-php_files() { find "$ROOT"/{integrations,examples,tests/{performance,interfaces/{cli,dashboard},applications/{frameworks/job_data,interop},support/saga},tools} -type f -name '*.php' | grep -vE '/shop/(var|vendor)/|/polyfill-types|/(laravel|symfony)/(shared/|polyfill)|/composer/stubs/|\.blade\.php' | sort; }
+php_files() { find "$ROOT"/{integrations,examples,tests/{performance,interfaces/{cli,dashboard},applications/{frameworks/job_data,interop},support/saga},tools} -type f -name '*.php' | grep -vE '/shop/(var|vendor)/|/polyfill-types|/composer/stubs/|\.blade\.php' | sort; }
 
 # Installs the packages of the current directory, unless they are up to date.
 npm_install() {

@@ -16,7 +16,7 @@ update_pins() {
     LARAVEL_VERSION=13 TEST_PHP_EXECUTABLE=$BUILD/frameworks-php/bin/php "$ROOT/integrations/laravel/tests/horizon/install-app" "$BUILD"
     "$ROOT/integrations/symfony/tests/install-app" "$BUILD"
     "$ROOT/tools/composer-install" "$BUILD/tracing" "$ROOT/tests/applications/frameworks/tracing/composer.json"
-    "$ROOT/tools/composer-install" "$BUILD/symfony-job-data" "$ROOT/tests/applications/frameworks/job_data/symfony/composer.json" "$ROOT/integrations/symfony"
+    "$ROOT/tools/composer-install" "$BUILD/symfony-job-data" "$ROOT/tests/applications/frameworks/job_data/symfony/composer.json" "$ROOT"/integrations/{composer,symfony}
     "$ROOT/tools/composer-install" "$BUILD/analysers" "$ROOT/tests/release/package/stubs/composer.json"
     "$ROOT/tests/release/examples/install-shop" "$BUILD/shop"
     command -v npm >/dev/null || need_packages node

@@ -34,7 +34,7 @@ phpstan() (
 
 # Omits the directories that have a phpstan.neon, generated files, and the extension's stubs, which have no code.
 php_scripts() {
-    linted '*.php' ':!integrations/'{shared,composer/src,laravel/src,symfony/src,symfony/config} ':!examples/php/shop' \
+    linted '*.php' ':!integrations/'{composer/src,laravel/src,symfony/src,symfony/config} ':!examples/php/shop' \
         ':(exclude,attr:linguist-generated)' ':!php-ext/classes/stubs'
     linted_scripts php
 }

@@ -107,8 +107,9 @@ def command_of(client):
         return python, HERE / "derived_dsn/connect.py"
     if client == "doctrine":
         packages = BUILD / "symfony-job-data"
-        sources = HERE / "job_data/symfony/composer.json", ROOT / "integrations/symfony"
-        run(ROOT / "tools/composer-install", packages, *sources)
+        local = ROOT / "integrations/composer", ROOT / "integrations/symfony"
+        manifest = HERE / "job_data/symfony/composer.json"
+        run(ROOT / "tools/composer-install", packages, manifest, *local)
     else:
         packages = run(ROOT / "integrations/laravel/tests/install-app", BUILD)
     extension = f"-dextension={os.environ['JOBQUEUE_EXTENSION']}"

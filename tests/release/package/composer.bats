@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-# Each Composer package is complete without this repository: an unprivileged user installs its archive into a new
+# The Composer packages are complete without this repository: an unprivileged user installs their archives into a new
 # application and finishes a job. The frameworks come from Packagist.
 load helpers
 
@@ -27,7 +27,31 @@ as_user() { "${AS_USER[@]}" "$@"; }
 # follow_page NAME: follows the five-minute page in the application in the working directory.
 follow_page() {
     "$ROOT/tests/release/package/follow-page" "$1" "${AS_USER[@]}"
-    [ "$(ls vendor/jobqueue)" = "$1" ]
+    [ "$(ls vendor/jobqueue)" = $'jobqueue\n'"$1" ]
+}
+
+# offline_application: makes the working directory an application that has the frameworks in name only.
+offline_application() {
+    mkdir packages
+    cat >composer.json <<'END'
+{
+    "repositories": [{"type": "artifact", "url": "packages"}, {"packagist.org": false}],
+    "replace": {
+        "laravel/framework": "*",
+        "symfony/console": "*",
+        "symfony/framework-bundle": "*",
+        "symfony/messenger": "*",
+        "symfony/security-csrf": "*"
+    },
+    "config": {"lock": true}
+}
+END
+}
+
+# add_archive NAME VERSION [MEMBERS]: adds a package to packages/ that has only a composer.json, with these further members.
+add_archive() {
+    "$PYTHON" -c 'import sys, zipfile; zipfile.ZipFile(sys.argv[1], "w").writestr("composer.json", sys.argv[2])' \
+        "packages/composer-$1-$2.zip" "{\"name\": \"jobqueue/$1\", \"version\": \"$2\"${3:+, $3}}"
 }
 
 @test "the archives are reproducible" {
@@ -43,8 +67,7 @@ follow_page() {
         cmp LICENSE "$ROOT/LICENSE"
         [ ! -e tests ]
         [ -z "$(find . -type l)" ]
-        cmp polyfill-types.php "$ROOT/integrations/composer/polyfill-types.php"
-        [ $name = jobqueue ] || diff -r shared "$ROOT/integrations/$name/shared"
+        [ $name != jobqueue ] || cmp polyfill-types.php "$ROOT/integrations/composer/polyfill-types.php"
         grep -qF "/blob/v$VERSION/doc/installation.md" README.md
         run -1 grep -P '\]\((?!#|https://)' README.md
     done
@@ -56,6 +79,35 @@ follow_page() {
     composer config repositories.jobqueue artifact "$RELEASE"
     run ! composer --no-interaction require "jobqueue/jobqueue:$VERSION"
     output_matches 'conflicts with ext-jobqueue'
+}
+
+@test "an adapter refuses any other version of jobqueue/jobqueue" {
+    local other=${VERSION%.*}.99
+    cd "$BATS_TEST_TMPDIR"
+    offline_application
+    cp "$RELEASE"/*.zip packages/
+    add_archive jobqueue "$other"
+    for name in laravel symfony; do
+        run ! composer --no-interaction require "jobqueue/jobqueue:$other" "jobqueue/$name:$VERSION"
+        output_matches "jobqueue/$name .* requires jobqueue/jobqueue"
+    done
+}
+
+@test "the commands of the upgrading page replace an adapter of 0.2.0, which was installed alone" {
+    commands=$(sed -n '/^rm -f packages/,/^composer require/p' "$ROOT/doc/operations/upgrading.md")
+    [[ $VERSION != *rc* ]] || commands=$(sed -E 's|jobqueue/\w+|&:@RC|g' <<<"$commands")
+    for name in laravel symfony; do
+        mkdir "$BATS_TEST_TMPDIR/$name"
+        cd "$BATS_TEST_TMPDIR/$name"
+        offline_application
+        add_archive $name 0.2.0 '"conflict": {"jobqueue/jobqueue": "<0.2 || >=0.3"}'
+        composer --no-interaction require --no-audit jobqueue/$name
+        grep -qF '"0.2.0"' composer.lock
+
+        DIST=$RELEASE COMPOSER_NO_INTERACTION=1 COMPOSER_NO_AUDIT=1 bash -ec "${commands//laravel/$name}"
+        [ "$(grep -cF "\"version\": \"$VERSION\"" composer.lock)" = 2 ]
+        "$PHP" -r 'require "vendor/autoload.php"; exit((int) !class_exists(JobQueue\Shared\HeldJobs::class));'
+    done
 }
 
 @test "jobqueue/jobqueue finishes a job" {

@@ -110,10 +110,9 @@ END
         cat >composer.json <<END
 {
     "repositories": [
-        {"type": "path", "url": "$ROOT/integrations/$package", "options": {"symlink": false}},
+        {"type": "path", "url": "$ROOT/integrations/*", "options": {"symlink": false}},
         {"packagist.org": false}
     ],
-    "require": {"$name": "*@dev"},
     "replace": {
         "laravel/framework": "*",
         "symfony/console": "*",
@@ -123,9 +122,10 @@ END
     }
 }
 END
-        "$PHP" "$(command -v composer)" --no-interaction --quiet install
+        "$PHP" "$(command -v composer)" --no-interaction --quiet require jobqueue/jobqueue:@dev "$name:@dev"
         [ ! -L "vendor/$name" ]
         diff -r -x tests "vendor/$name" "$ROOT/integrations/$package"
         "$PHP" -r 'require "vendor/autoload.php"; exit((int) !class_exists(JobQueue\Secret::class));'
+        "$PHP" -r 'require "vendor/autoload.php"; exit((int) !class_exists(JobQueue\Shared\HeldJobs::class));'
     done
 }

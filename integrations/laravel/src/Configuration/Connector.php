@@ -11,7 +11,6 @@ use Illuminate\Support\Arr;
 use Illuminate\Support\Str;
 use JobQueue\Laravel\Fallback\Fallback;
 use JobQueue\Laravel\Queue;
-use JobQueue\OpenTelemetry\TracedQueue;
 use OpenTelemetry\API\Globals;
 
 /**
@@ -34,10 +33,8 @@ final class Connector implements ConnectorInterface
         if (!extension_loaded('jobqueue')) {
             return app(Fallback::class)->connect($config);
         }
-        if (!empty($config['tracing']) && !(class_exists(TracedQueue::class) && class_exists(Globals::class))) {
-            throw new \InvalidArgumentException(
-                'queue connection: tracing needs the packages jobqueue/jobqueue and open-telemetry/sdk',
-            );
+        if (!empty($config['tracing']) && !class_exists(Globals::class)) {
+            throw new \InvalidArgumentException('queue connection: tracing needs the package open-telemetry/sdk');
         }
         $dsn = $this->store->dsn($config);
         $database = $this->store->databaseOf($config);

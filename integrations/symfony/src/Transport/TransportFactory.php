@@ -5,7 +5,6 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony\Transport;
 
-use JobQueue\OpenTelemetry\TracedQueue;
 use JobQueue\Queue;
 use JobQueue\Symfony\Doctrine\StoreConnections;
 use JobQueue\Symfony\Failure\FailureView;
@@ -229,10 +228,8 @@ final class TransportFactory implements TransportFactoryInterface
     private static function takeTracing(#[\SensitiveParameter] TransportDsn $dsn): bool
     {
         $tracing = self::takeFlag($dsn, 'tracing') ?? false;
-        if ($tracing && !(class_exists(TracedQueue::class) && class_exists(Globals::class))) {
-            throw new InvalidArgumentException(
-                'The option "tracing" needs the packages jobqueue/jobqueue and open-telemetry/sdk.',
-            );
+        if ($tracing && !class_exists(Globals::class)) {
+            throw new InvalidArgumentException('The option "tracing" needs the package open-telemetry/sdk.');
         }
 
         return $tracing;

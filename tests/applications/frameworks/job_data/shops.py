@@ -125,7 +125,8 @@ def install(application, project):
         (project / "bootstrap/cache").mkdir(parents=True)
     else:  # plain PHP uses only Sentry from these packages
         packages = BUILD / "symfony-job-data"
-        sources = HERE / "symfony/composer.json", ROOT / "integrations/symfony"
+        local = ROOT / "integrations/composer", ROOT / "integrations/symfony"
+        sources = HERE / "symfony/composer.json", *local
         subprocess.run([ROOT / "tools/composer-install", packages, *sources], check=True)
     (project / "vendor").symlink_to(packages / "vendor")
     return [

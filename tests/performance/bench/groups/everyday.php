@@ -91,7 +91,7 @@ final class Everyday extends Benchmark
         $this->execute(['rm', '-rf', $directory]); /* it holds the compiled containers of an earlier run */
         mkdir($directory);
         $manifest = json_decode(file_get_contents("$root/integrations/symfony/tests/app/composer.json"));
-        unset($manifest->require->{'jobqueue/symfony'});
+        unset($manifest->require->{'jobqueue/jobqueue'}, $manifest->require->{'jobqueue/symfony'});
         file_put_contents("$directory/composer.json", json_encode($manifest));
         $app = $this->execute(["$root/integrations/symfony/tests/install-app", $this->build]);
         $stockApp = "$this->build/stock/" . basename($app); /* the name selects the pinned versions */
