@@ -33,6 +33,7 @@ use JobQueue\Symfony\Steps\ChildDispatcher;
 use JobQueue\Symfony\Steps\ChildMiddleware;
 use JobQueue\Symfony\Steps\CurrentMessage;
 use JobQueue\Symfony\Steps\DeferredDispatchGuard;
+use JobQueue\Symfony\Steps\InboxGuard;
 use JobQueue\Symfony\Steps\SignalSender;
 use JobQueue\Symfony\Steps\StepGuard;
 use JobQueue\Symfony\Steps\StepMiddleware;
@@ -119,6 +120,7 @@ final class JobQueueSymfonyBundle extends AbstractBundle
                     service('jobqueue.transports'),
                     service('messenger.routable_message_bus'),
                     service('messenger.senders_locator'),
+                    service('jobqueue.inbox_guard'),
                 ]),
                 inline_service(SignalSender::class)->args([
                     service('jobqueue.transports'),
@@ -140,12 +142,14 @@ final class JobQueueSymfonyBundle extends AbstractBundle
             ->tag('monolog.logger', ['channel' => 'messenger'])
             ->set('jobqueue.suspension_boundary', SuspensionBoundary::class)
             ->args([service('jobqueue.current_message')])
+            ->set('jobqueue.inbox_guard', InboxGuard::class)
             ->set('jobqueue.step_middleware', StepMiddleware::class)
             ->args([
                 service('jobqueue.current_message'),
                 inline_service(StepGuard::class)->args([
                     service('jobqueue.current_message'),
                     service('jobqueue.connections'),
+                    service('jobqueue.inbox_guard'),
                 ]),
                 service('jobqueue.connections'),
                 service('jobqueue.dead_job_retries'),

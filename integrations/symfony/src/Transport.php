@@ -36,6 +36,7 @@ use Symfony\Component\Messenger\Stamp\DelayStamp;
 use Symfony\Component\Messenger\Stamp\ErrorDetailsStamp;
 use Symfony\Component\Messenger\Stamp\HandledStamp;
 use Symfony\Component\Messenger\Stamp\MessageDecodingFailedStamp;
+use Symfony\Component\Messenger\Stamp\MessageIdStamp;
 use Symfony\Component\Messenger\Stamp\RedeliveryStamp;
 use Symfony\Component\Messenger\Stamp\SentToFailureTransportStamp;
 use Symfony\Component\Messenger\Stamp\TransportMessageIdStamp;
@@ -519,6 +520,7 @@ final class Transport implements
             foreach ([ErrorDetailsStamp::class, HandledStamp::class, RedeliveryStamp::class] as $class) {
                 $envelope = $envelope->withoutAll($class);
             }
+            $envelope = self::withNewMessageId($envelope, $job->id);
         }
 
         return $envelope->withoutAll(TransportMessageIdStamp::class)->with(new TransportMessageIdStamp($job->id));
@@ -553,6 +555,16 @@ final class Transport implements
     {
         return isset($job->context['$rerun_of']) &&
             $envelope->last(TransportMessageIdStamp::class)?->getId() !== $job->id;
+    }
+
+    /** Symfony 8.2's inbox would skip a rerun that has the id of the earlier message. */
+    private static function withNewMessageId(Envelope $envelope, string $id): Envelope
+    {
+        // @phpstan-ignore class.notFound (PHPStan sees Symfony 7.4)
+        $class = MessageIdStamp::class;
+
+        // @phpstan-ignore class.notFound, argument.type
+        return isset($envelope->all()[$class]) ? $envelope->withoutAll($class)->with(new $class($id)) : $envelope;
     }
 
     /** @internal */

@@ -40,6 +40,10 @@ final class CompilerPass implements CompilerPassInterface
         $this->replaceErrorListener($container);
         $this->addTransports($container);
         $this->addConnections($container);
+        if ($container->hasDefinition('messenger.middleware.inbox')) {
+            $inboxes = $container->getDefinition('messenger.middleware.inbox')->getArgument(0);
+            $container->getDefinition('jobqueue.inbox_guard')->addArgument($inboxes);
+        }
         if (function_exists('Sentry\withScope')) {
             $this->addSentryReporter($container);
         }

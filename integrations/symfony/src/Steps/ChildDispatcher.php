@@ -27,6 +27,7 @@ final class ChildDispatcher
         private readonly Transports $transports,
         private readonly MessageBusInterface $bus,
         private readonly SendersLocatorInterface $senders,
+        private readonly InboxGuard $inboxGuard,
     ) {}
 
     /**
@@ -51,6 +52,7 @@ final class ChildDispatcher
                 ),
             );
         }
+        $this->inboxGuard->assertNoInbox($stepName, $child, $names[0]);
 
         return [$transport, $child];
     }

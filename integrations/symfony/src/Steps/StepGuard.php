@@ -7,6 +7,8 @@ namespace JobQueue\Symfony\Steps;
 
 use JobQueue\Symfony\Doctrine\Connections;
 use JobQueue\Symfony\JobStamp;
+use Symfony\Component\Messenger\Stamp\ReceivedStamp;
+use Symfony\Component\Messenger\Stamp\SentToFailureTransportStamp;
 
 /**
  * Rejects the uses of the service Steps that would give wrong results. The extension calls it for each step.
@@ -15,7 +17,11 @@ use JobQueue\Symfony\JobStamp;
  */
 final class StepGuard
 {
-    public function __construct(private readonly CurrentMessage $current, private readonly Connections $connections) {}
+    public function __construct(
+        private readonly CurrentMessage $current,
+        private readonly Connections $connections,
+        private readonly InboxGuard $inboxGuard,
+    ) {}
 
     /**
      * Throws if a step must not be stored now. Only one handler of a message may use steps, because they belong to the
@@ -25,7 +31,8 @@ final class StepGuard
      */
     public function assertStepAllowed(string $step, array $transactionLevels): void
     {
-        $stamp = $this->current->envelope?->last(JobStamp::class);
+        $envelope = $this->current->envelope;
+        $stamp = $envelope?->last(JobStamp::class);
         if ($stamp?->explicitFailure) {
             // The handler has caught the exception of Steps::fail(), and tries to go on.
             throw $stamp->explicitFailure;
@@ -44,7 +51,7 @@ final class StepGuard
         );
 
         $handler = $stamp?->handler;
-        if (!$stamp || !$handler) {
+        if (!$envelope || !$stamp || !$handler) {
             throw self::stepError($step, 'only a message handler can use steps');
         }
         if ($handler->getBatchHandler() !== null) {
@@ -58,6 +65,11 @@ final class StepGuard
                     "and {$handler->getName()} do. Dispatch a separate message for each",
             );
         }
+        // This precedes the error about a transaction, because the inbox does not work without one.
+        $transportName =
+            $envelope->last(SentToFailureTransportStamp::class)?->getOriginalReceiverName() ??
+            $envelope->last(ReceivedStamp::class)?->getTransportName();
+        $this->inboxGuard->assertNoInbox($step, $envelope, (string) $transportName);
         if ($openConnections !== []) {
             throw self::stepError(
                 $step,

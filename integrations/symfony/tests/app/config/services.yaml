@@ -91,3 +91,11 @@ when@signals:
     framework:
         messenger:
             stop_worker_on_signals: [!php/const SIGUSR1, !php/const SIGUSR2, !php/const SIGHUP, !php/const SIGWINCH]
+
+# For test_inbox.py, on Symfony 8.2.
+when@inbox:
+    framework:
+        messenger:
+            identity_stamps: true
+            transports:
+                high: { inbox: true }
