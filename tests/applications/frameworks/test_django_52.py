@@ -9,6 +9,7 @@ from test_django import on_sqlite
 from test_django_control import *  # noqa: F403
 from test_django_defaults import *  # noqa: F403
 from test_django_on_commit import *  # noqa: F403
+from test_django_renamed import *  # noqa: F403
 
 WITHOUT_TASKS = "--settings=settings_without_tasks"
 

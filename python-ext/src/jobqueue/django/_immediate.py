@@ -33,6 +33,7 @@ from ..errors import UndoFailed
 from ..steps import StepMethods
 from ..tasks import TaskMessage
 from ._api import normalize_json, packages, tasks
+from ._discovery import declared
 from ._results import new_result, update
 
 IMMEDIATE_BACKENDS = tuple(package.backends.immediate.ImmediateBackend for package in packages)
@@ -278,7 +279,8 @@ class ImmediateJob(StepMethods):
         return self._call_django_task(name, payload)
 
     def _call_django_task(self, name: str, payload: Any) -> Any:
-        task = import_string(name).using(backend=self._alias)
+        # After `later = task(function)`, importing the name would give the function.
+        task = (declared.get(name) or import_string(name)).using(backend=self._alias)
         args, kwargs = payload.get("args", []), payload.get("kwargs", {})
         if task.takes_context:
             # Django takes context.attempt from the length of worker_ids.

@@ -83,7 +83,7 @@ class _ImmediateQueue(DjangoThreadQueue):
     def _run(self, job: Job) -> None:
         """Runs the job's task once, stores the outcome, and calls its `failed` hook if needed."""
         message: Any = job.name, job.payload
-        # `defined` has every @jobqueue.task. Any other name is imported as a Django task.
+        # `defined` has every @jobqueue.task. Any other name is that of a Django task.
         if task := defined.get((job.name, job.version)):
             message = TaskMessage(message)
             message.task = task

@@ -14,7 +14,7 @@ from __future__ import annotations
 
 import re
 from bisect import bisect_right
-from copy import copy
+from dataclasses import fields
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
@@ -103,11 +103,17 @@ def new_result(task: Any, id: str, args: Any, kwargs: Any, alias: str) -> Any:
     )
 
 
-def update(frozen: Any, **fields: Any) -> Any:
+def update(frozen: Any, **values: Any) -> Any:
     """Sets fields of a frozen dataclass, as Django's own backends do, and returns it."""
-    for name, value in fields.items():
+    for name, value in values.items():
         object.__setattr__(frozen, name, value)
     return frozen
+
+
+def _copy_of(task: Any) -> Any:
+    """Since Django 6.1, copy() validates the task, and imports it from its function's path."""
+    values = {field.name: getattr(task, field.name) for field in fields(task)}
+    return update(object.__new__(type(task)), **values)
 
 
 def _arguments_in(task: Any, payload: Any) -> tuple[Any, Any]:
@@ -137,7 +143,7 @@ def result_of_job(task: Any, job: Any, payload: Any, alias: str) -> Any:
     args, kwargs = _arguments_in(task, payload)
     # Task.using() would reject a job in a queue that has since been removed from the settings.
     task = update(
-        copy(task),
+        _copy_of(task),
         backend=alias,
         queue_name=job.queue,
         priority=payload.get("priority", task.priority),

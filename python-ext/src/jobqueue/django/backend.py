@@ -265,6 +265,7 @@ def message(task: Any, /, *args: Any, **kwargs: Any) -> Any:
     Returns (name, payload, options) like Backend.message(), but accepts a task of any backend.
     """
     if not isinstance(backend := task.get_backend(), Backend):
+        declare(task)  # ImmediateJob looks it up by its name
         return message_of(new_result(task, "", args, kwargs, backend.alias))
     name, payload, options = backend.message(task, *args, **kwargs)
     if not task.priority:
