@@ -18,7 +18,8 @@ from __future__ import annotations
 import asyncio
 import os
 import time
-from contextlib import nullcontext
+from collections.abc import Iterator
+from contextlib import contextmanager, nullcontext
 from typing import TYPE_CHECKING, Any
 
 from billiard import einfo
@@ -50,9 +51,9 @@ from ._interruption import Interrupted, interrupt, soft_limit
 from ._masking import BackendMasking, mask_values
 from ._message import Message, read_envelope, was_retried_manually
 from ._push import job_group
-from ._retry import TaskRun
+from ._retry import LostRun, TaskRun
 from ._revocation import end_revocation, is_revoked, termination_signal
-from ._settings import HAS_ACKS_ON_TIMEOUT, starts_per_second
+from ._settings import acks_on_timeout, starts_per_second
 
 if TYPE_CHECKING:
     from ._worker import CeleryWorker
@@ -295,23 +296,35 @@ def _report_failure(task: Any, request: Any, info: JobInfo, error: BaseException
         return
     else:
         cause = WorkerLostError(str(error or info.reason))
-        if task.acks_late and task.reject_on_worker_lost:
-            # on_failure() expects another attempt of such a task, and would store no result.
-            task.backend.mark_as_failure(request.id, cause, **_backend_options(request))
 
     requeues: list[bool] = []
     request.on_reject = lambda logger, errors, requeue: requeues.append(requeue)
-    try:
-        raise cause  # ExceptionInfo describes the exception that is being handled
-    except Exception:
-        exception_info = einfo.ExceptionInfo()
-        request.on_failure(exception_info)
-    if info.reason == "timed_out":  # in the order of Celery's pool, or it is reported twice
-        request.on_timeout(soft=False, timeout=limit)
-        if any(requeues) and HAS_ACKS_ON_TIMEOUT:  # on_timeout() has then stored no result
-            task.backend.mark_as_failure(request.id, cause, **_backend_options(request))
+    with LostRun(info, request.request_dict).as_current(), _acknowledging_timeouts(task):
+        try:
+            raise cause  # ExceptionInfo describes the exception that is being handled
+        except Exception:
+            exception_info = einfo.ExceptionInfo()
+            request.on_failure(exception_info)  # with retry_on_worker_lost, it publishes a retry
+        if info.reason == "timed_out":  # in the order of Celery's pool
+            request.on_timeout(soft=False, timeout=limit)
     if any(requeues):  # Celery has announced another attempt, but this was the last
+        if info.reason != "timed_out":  # otherwise on_timeout() has stored the result
+            task.backend.mark_as_failure(request.id, cause, **_backend_options(request))
         request.send_event("task-failed", exception=repr(cause), traceback=exception_info.traceback)
+
+
+@contextmanager
+def _acknowledging_timeouts(task: Any) -> Iterator[None]:
+    """Makes Celery report a time limit as final, because a dead job is not delivered again.
+
+    What it reports for a task that it would deliver again differs between the versions from 5.7 on.
+    """
+    previous = acks_on_timeout(task)
+    task.acks_on_timeout = True
+    try:
+        yield
+    finally:
+        task.acks_on_timeout = previous
 
 
 def _has_succeeded(task: Any, request: Any) -> bool:

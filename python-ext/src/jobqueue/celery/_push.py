@@ -9,8 +9,10 @@ A job's group is unrelated to Celery's group().
 """
 from __future__ import annotations
 
+from collections.abc import Callable
 from contextlib import suppress
 from datetime import datetime
+from functools import partial
 from typing import Any
 
 from celery.exceptions import ImproperlyConfigured
@@ -18,9 +20,11 @@ from celery.utils.time import maybe_make_aware
 from kombu.compression import decompress
 
 from ..errors import DuplicateJob
+from ..queue import Queue
+from ..records import JobInfo, State
 from ._call import COST, TAGS, Call, has_hidden_arguments
 from ._message import build_payload, with_queue
-from ._retry import TaskRun, current_run
+from ._retry import LostRun, TaskRun, current_run
 from ._revocation import is_revoked, job_ids
 from ._settings import job_priority, rate_limit_group
 
@@ -47,11 +51,14 @@ def push(
     deadline_ms = _deadline_ms(app, headers)
 
     run = current_run.get()
+    dead_job: JobInfo | None = None
     if run and run.is_retry(headers):
         # A retry reuses the running job. It needs a new job if it goes to another queue, or if
         # this run has called retry() before, which is possible with throw=False.
         is_job_reused = run.retry_at is not None
-        if queue == run.job.queue and not is_job_reused:
+        if isinstance(run, LostRun):
+            dead_job = run.dead_job
+        elif queue == run.job.queue and not is_job_reused:
             options["context"] = _deadline_context(deadline_ms)
             _retry_running_job(run, payload, options)
             return
@@ -67,7 +74,11 @@ def push(
     if "at" in options and id_was_known and is_revoked(app.queue, headers["id"]):
         del options["at"]
 
-    _push_with_free_id(app, headers["id"], name, payload, options)
+    store = partial(_push_with_free_id, app, headers["id"], name, payload)
+    if dead_job:
+        _replace_dead_job(app.queue, dead_job, store, options)
+    else:
+        store(options)
 
 
 def _build_options(
@@ -126,6 +137,21 @@ def _retry_running_job(run: TaskRun, payload: dict[str, Any], options: dict[str,
         # Setting the same group again would cost the job its place in the group's order.
         del options["group"]
     run.revise(payload, options)
+
+
+def _replace_dead_job(
+    queue: Queue, dead: JobInfo, store: Callable[[dict[str, Any]], None], options: dict[str, Any]
+) -> None:
+    """Stores the retry of a lost task, and only then deletes its dead job (rule C16)."""
+    current = queue.find(dead.id)
+    if not current or current.state is not State.DEAD:
+        return  # an operator has retried or deleted it, or an earlier call has replaced it
+    if queue.steps(dead.id):
+        raise RuntimeError(f"cannot retry the job {dead.id}: a new job would repeat its steps")
+    # With this key, a failure hook that is repeated after a crash stores no second retry.
+    store({**options, "unique": f"retry of {dead.id} at {dead.enqueued_at.timestamp()}"})
+    needs_hooks = False
+    queue._administer("discard_dead_jobs", [dead.id], needs_hooks)  # delete() removes the result
 
 
 def _push_with_free_id(

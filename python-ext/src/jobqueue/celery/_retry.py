@@ -14,12 +14,13 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
-from typing import Any
+from typing import Any, cast
 
 from celery import signals
 from celery.exceptions import Retry
 
 from .._core import Job
+from ..records import JobInfo
 
 current_run: ContextVar[TaskRun | None] = ContextVar("current_run", default=None)
 
@@ -73,6 +74,18 @@ class TaskRun:
         candidates = cause, self._handled_error, raised, Retry("the task called retry()")
         error = next(each for each in candidates if isinstance(each, BaseException))
         self.job.release(max(self.retry_at - time.time(), 0), error=error)
+
+
+class LostRun(TaskRun):
+    """A run whose job is already dead, while the failure hook tells Celery about it.
+
+    With retry_on_worker_lost, Celery then publishes a retry. A dead job cannot be revised, so that
+    message becomes a new job, which replaces the dead one.
+    """
+
+    def __init__(self, dead_job: JobInfo, headers: dict[str, Any]) -> None:
+        super().__init__(cast(Job, dead_job), headers)  # only its id and name are read
+        self.dead_job = dead_job
 
 
 class ConsumedJobs:

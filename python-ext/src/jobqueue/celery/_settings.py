@@ -25,8 +25,8 @@ from ..queue import Queue
 RPC = 'the result backend "rpc" is not supported; use another one, such as Redis or a database'
 EVENTS = "Celery's events are not sent, so Flower shows nothing; they need Redis as broker_url"
 KEEP_BEAT = "set jobqueue_beat=False and keep running `celery beat`"
-HAS_ACKS_ON_TIMEOUT = hasattr(celery.Task, "acks_on_timeout")  # since Celery 5.7
 
+_HAS_ACKS_ON_TIMEOUT = hasattr(celery.Task, "acks_on_timeout")  # since Celery 5.7
 _MAX_PRIORITY = 9
 _REDIS_PRIORITY_STEPS = (0, 3, 6, 9)  # the default of Celery's Redis transport
 # Celery does not keep failed tasks in its broker, so delete them after a week. A dead job stores
@@ -189,7 +189,30 @@ def starts_per_second(task: Any) -> float:
 
 def acks_on_timeout(task: Any) -> bool:
     """Celery 5.7 derives this attribute from the older one. Earlier versions ignore it."""
-    return bool(task.acks_on_timeout if HAS_ACKS_ON_TIMEOUT else task.acks_on_failure_or_timeout)
+    return bool(task.acks_on_timeout if _HAS_ACKS_ON_TIMEOUT else task.acks_on_failure_or_timeout)
+
+
+def survives_its_child(task: Any) -> bool:
+    """Whether the message is delivered again. retry_on_worker_lost publishes a new one instead."""
+    is_retried = getattr(task, "retry_on_worker_lost", False)  # since Celery 5.7
+    return bool(task.acks_late and task.reject_on_worker_lost and not is_retried)
+
+
+def pool_size(concurrency: Any, pool: str) -> int:
+    if celery.VERSION >= (5, 7):
+        from celery.utils.sysinfo import cpu_budget, is_auto_concurrency
+
+        if is_auto_concurrency(concurrency):
+            return int(cpu_budget(use_cgroup_quota=pool == "prefork").count)
+    return int(concurrency or 0) or os.cpu_count() or 1
+
+
+def _spawns_children(app: Any, command_line: dict[str, Any]) -> bool:
+    """Reads an option and a setting of Celery 5.7. Raises ValueError."""
+    method = command_line.get("pool_start_method") or app.conf.get("worker_pool_start_method")
+    if method not in (None, "fork", "spawn"):
+        raise ValueError(f'worker_pool_start_method must be "fork" or "spawn", got {method!r}')
+    return bool(method == "spawn")
 
 
 def _prefork_options(app: Any, command_line: dict[str, Any], concurrency: int) -> dict[str, Any]:
@@ -200,7 +223,9 @@ def _prefork_options(app: Any, command_line: dict[str, Any], concurrency: int) -
         "recycle_jobs": int(tasks or 0),
         "timeout": command_line.get("time_limit") or app.conf.task_time_limit or 0,
     }
-    if sys.platform == "linux":  # forking is unsafe on macOS
+    if _spawns_children(app, command_line):
+        options["preload"] = False
+    elif sys.platform == "linux":  # forking is unsafe on macOS
         options |= {"preload": True, "check_connections": False}
     if sizes := as_names(command_line.get("autoscale")):  # --autoscale=MAX[,MIN]
         maximum = int(sizes[0])

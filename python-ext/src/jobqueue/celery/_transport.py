@@ -24,7 +24,7 @@ from ._deletion import purge
 from ._events import EventConsumer
 from ._message import Message
 from ._push import push
-from ._retry import consumed_jobs
+from ._retry import consumed_jobs, current_run
 from ._settings import RPC as NO_RPC_ERROR
 
 # Carries two keyword arguments of push(), id_was_known and rate_limited, from send_task(). As
@@ -213,15 +213,15 @@ class _RedisClient:
 def _retry_during_outage(app: Any, function: Callable[..., Any], *args: Any, **options: Any) -> Any:
     """Calls `function`. Inside a task, repeats it while the store is down, up to _OUTAGE_SECONDS.
 
-    An error there would lose the task's retry or the rest of its chain. Other callers get the error
-    at once.
+    An error there would lose the task's retry or the rest of its chain. The same goes for its
+    failure hook. Other callers get the error at once.
     """
     deadline = time.monotonic() + _OUTAGE_SECONDS
     while True:
         try:
             return function(*args, **options)
         except StoreError as error:
-            may_wait = app.current_worker_task and error.is_retryable()
+            may_wait = (app.current_worker_task or current_run.get()) and error.is_retryable()
             if not may_wait or time.monotonic() > deadline:
                 raise
         time.sleep(0.5)

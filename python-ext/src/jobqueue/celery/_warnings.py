@@ -22,6 +22,7 @@ _NO_BENCHMARK = "see `jobqueue stats`"
 
 # The keys are ignored, and the values say what happens instead.
 _IF_SET = {
+    "beat_enable_remote_control": "beat does not answer `inspect ping`, so probe its process",
     "broker_connection_max_retries": _RECONNECTS,
     "broker_connection_timeout": _TIMEOUTS,
     "worker_agent": "start it in a bootstep",

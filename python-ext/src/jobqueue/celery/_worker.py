@@ -22,7 +22,7 @@ from itertools import filterfalse
 from types import SimpleNamespace
 from typing import Any
 
-from celery import signals
+from celery import VERSION, signals
 from celery.app import trace
 from celery.exceptions import ImproperlyConfigured
 from celery.result import denied_join_result
@@ -137,7 +137,7 @@ class CeleryWorker(Worker):
         pool = options.get("pool") or options.get("pool_cls") or app.conf.worker_pool
         self.pool_cls = _settings.pool_name(pool)  # Celery's Django support reads this
         concurrency = options.get("concurrency") or app.conf.worker_concurrency
-        self.concurrency = int(concurrency or 0) or os.cpu_count() or 1
+        self.concurrency = _settings.pool_size(concurrency, self.pool_cls)
         self.soft_time_limit = options.get("soft_time_limit") or app.conf.task_soft_time_limit
         self._runs_beat = bool(app.conf.get("jobqueue_beat", not self._is_celery_command))
 
@@ -298,7 +298,7 @@ class CeleryWorker(Worker):
         if self._core.has_master_thread():
             return  # Celery's threads pool has no signals for processes
         app.loader.init_worker_process()
-        signals.worker_process_init.send(None)
+        signals.worker_process_init.send(self._process_sender())
         for number in TERMINATE, signal.SIGUSR1:  # Celery's pool replaces these handlers now
             self._inherited_handlers[number] = signal.getsignal(number)
         if self._node and not self._is_child:
@@ -309,7 +309,11 @@ class CeleryWorker(Worker):
 
     def _on_child_stopping(self, event: Event) -> None:
         if not self._core.has_master_thread():
-            signals.worker_process_shutdown.send(None, pid=os.getpid(), exitcode=0)
+            sender = self._process_sender()
+            signals.worker_process_shutdown.send(sender, pid=os.getpid(), exitcode=0)
+
+    def _process_sender(self) -> str | None:
+        return self.hostname if VERSION >= (5, 7) else None
 
 
 # ---- registering tasks and schedules -----------------------------------------------------------
@@ -342,7 +346,7 @@ def _task_options(worker: CeleryWorker, task: Any) -> dict[str, Any]:
     """Celery delivers a task again only if it has not acknowledged it (rule C16)."""
     if not task.acks_late:
         fail_on_crash = "any"
-    elif worker.pool_cls == "prefork" and not task.reject_on_worker_lost:
+    elif worker.pool_cls == "prefork" and not _settings.survives_its_child(task):
         fail_on_crash = "child"
     else:
         fail_on_crash = "never"

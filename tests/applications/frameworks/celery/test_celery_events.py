@@ -19,6 +19,7 @@ from test_celery_adapter import project, without_default_store  # noqa: E402, F4
 from test_celery_deployment import HOST, redis_url, running, wait_until  # noqa: E402, F401
 from test_celery_results import local_redis, local_redis_url, read_log  # noqa: E402
 from test_celery_settings import either  # noqa: E402, F401
+from test_celery_time_limits import reports_of_a_time_limit  # noqa: E402, F401
 
 WORKER = "celery", "-Aoutcomes", "worker", "-c2", "--without-mingle", "--without-gossip"
 NODE = f"celery@{HOST}"
@@ -51,8 +52,8 @@ class Monitor:
     def wait_for(self, type, **fields):
         return wait_until(lambda: self.select(type=type, **fields))[0]
 
-    def history(self, id, last):
-        self.wait_for(f"task-{last}", uuid=id)
+    def history(self, id, last, times=1):
+        wait_until(lambda: len(self.select(type=f"task-{last}", uuid=id)) >= times)
         return [event["type"].removeprefix("task-") for event in self.select(uuid=id)]
 
 
@@ -70,7 +71,8 @@ def monitored(project, *options):
             monitor.worker.kill()  # Celery's own shutdown can hang after a time limit
 
 
-def test_each_end_of_a_task_has_its_events(either):
+def test_each_end_of_a_task_has_its_events(either, reports_of_a_time_limit):
+    timed_out = "received started" + " failed" * reports_of_a_time_limit
     cases = [
         ("total", {"args": [[1, 2]]}, "received started succeeded", "'result': '3'"),
         ("fail", {}, "received started failed", "ValueError('declined')"),
@@ -80,14 +82,16 @@ def test_each_end_of_a_task_has_its_events(either):
         ("fail", {"expires": -1}, "revoked", "'expired': True"),
         ("fail", {"expires": 2, "countdown": 2.5}, "received revoked", "'expired': True"),
         ("crash", {}, "received started failed", "WorkerLostError"),
-        ("wait_for_gate", {"time_limit": 3}, "received started failed", "TimeLimitExceeded"),
+        ("wait_for_gate", {"time_limit": 3}, timed_out, "TimeLimitExceeded"),
     ]
     either.settings["worker_lost_wait"] = 0.1
     with monitored(either, "-E") as monitor:
         for name, options, types, detail in cases:
             id = either.app.send_task(name, **options).id
+            expected = types.split()
+            history = monitor.history(id, expected[-1], times=expected.count(expected[-1]))
             # Celery can receive a retry before it reports the end of the first run.
-            assert sorted(monitor.history(id, types.split()[-1])) == sorted(types.split())
+            assert sorted(history) == sorted(expected)
             assert detail in str(monitor.select(uuid=id, hostname=NODE))
         assert monitor.wait_for("task-retried")["exception"] == "OSError('busy')"
 

@@ -6,13 +6,13 @@ import subprocess
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
-from celery import Task, current_app, current_task, shared_task, signals
+from celery import VERSION, Task, current_app, current_task, shared_task, signals
 from celery.exceptions import Ignore, Reject
 from celery.worker.request import Request
 
 from application import app, history, note_event
 from common_tasks import Declined, add, fail, request_fields
-from harness import failure, note, notes, program
+from harness import failure, note, notes, program, wait_until
 
 
 @program
@@ -121,6 +121,8 @@ def ignore():
 @program
 def reject():
     result = hooked.delay("reject")
+    if VERSION >= (5, 7):  # it reports a failure after task_postrun
+        wait_until(lambda: "task_failure" in str(notes(result.id)))
     return history(result), result.state
 
 
