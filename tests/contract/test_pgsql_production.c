@@ -421,7 +421,7 @@ static const char *const operations[] = {
     "jobqueue_poll('{q}', '{}', '{}', '{}', '{}', 1, NULL, -1)",
     ("jobqueue_exchange('w', 3600000, '{2}', '{1}', NULL, NULL, NULL, NULL, NULL, NULL, "
      "NULL, NULL, NULL, NULL, "
-     "'{q}', '{}', '{}', '{}', '{}', 10, 10, 0, 2, -1, NULL, false, '{}', '{}', '{}', 1)"),
+     "'{q}', '{}', '{}', '{}', '{}', 10, 10, 0, 2, -1, NULL, false, '{}', '{}', '{}')"),
     "jobqueue_done('reserved', 'w', 2, 1, 60000, 1, 'result', 'history')",
     LIST("0", "'q'"),
     "jobqueue_list_jobs(-1, 'q', 1, 0, 0, 0, 0, 0, jobqueue_now_ms())",
@@ -581,7 +581,7 @@ static void test_empty_queue_costs_one_scan_of_ready_jobs(void **state)
     run_sql(client,
             "SELECT * FROM jobqueue_exchange('w', 3600000, NULL, NULL, NULL, NULL, NULL, NULL, "
             "NULL, NULL, NULL, NULL, NULL, NULL, '{a,b,c}', '{}', '{}', '{}', '{}', 10, 10, 0, "
-            "2, -1, NULL, false, '{}', '{}', '{}', 0)");
+            "2, -1, NULL, false, '{}', '{}', '{}')");
     assert_string_equal(
         query_string(client, "SELECT pg_stat_get_xact_numscans('jobqueue_ready_pkey'::regclass)"),
         "3");
