@@ -8,6 +8,7 @@ the task has ended, retry_if_requested() returns the job to its queue with the n
 """
 from __future__ import annotations
 
+import os
 import sys
 import threading
 import time
@@ -88,6 +89,13 @@ class LostRun(TaskRun):
         self.dead_job = dead_job
 
 
+def _starts_here(task_id: str) -> bool:
+    """Whether Celery's worker has accepted the task to run it in this process."""
+    from celery.worker.state import requests  # few producers need Celery's worker modules
+
+    return getattr(requests.get(task_id), "worker_pid", None) == os.getpid()
+
+
 class ConsumedJobs:
     """The unfinished jobs that Celery's own worker has received, as in celery.contrib.testing.
 
@@ -111,6 +119,10 @@ class ConsumedJobs:
     def acknowledge(self, job: Job) -> None:
         """Completes the job, or leaves that to _on_postrun() if its task is still running."""
         with self._lock:
+            # Since Celery 5.7, the acknowledgement can precede task_prerun.
+            if any(run.job is job and _starts_here(id) for id, run in self._waiting.items()):
+                self._acknowledged.add(job)
+                return
             self._remove_from_waiting(job)
             if job in self._running:
                 self._acknowledged.add(job)

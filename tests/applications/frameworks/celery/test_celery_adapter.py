@@ -305,6 +305,10 @@ def test_the_worker_of_celerys_test_helpers_runs_the_jobs():
     double = app.task(twice, shared=False)
     with start_worker(app, perform_ping_check=False, shutdown_timeout=90):
         assert (double.s(1) | double.s()).delay().get(90, interval=0.02) == 4
+        # The result precedes the acknowledgement, which Celery 5.2 omits once it has to stop.
+        deadline = time.monotonic() + 90
+        while app.queue.stats("celery").backlog and time.monotonic() < deadline:
+            time.sleep(0.02)
     assert app.queue.stats("celery").backlog == 0
 
 
