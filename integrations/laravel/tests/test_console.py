@@ -81,6 +81,12 @@ def test_work_runs_the_worker_of_the_package(pool):
     assert pool.notes() == ["queue:work"]
 
 
+@pytest.mark.parametrize("words", ["--connection=sync work", "work --connection=sync"])
+def test_work_takes_the_connection_on_either_side(pool, words):
+    output = pool.start("jobqueue", *words.split(), "--stop-when-empty").output(2)
+    assert "The [sync] connection does not use the jobqueue driver" in output
+
+
 @pytest.mark.parametrize("words", ["start --help", "help start"])
 def test_help_describes_a_command_of_the_package(pool, words):
     assert "Run the pools" in pool.artisan("jobqueue", *words.split())

@@ -21,7 +21,9 @@ use JobQueue\Laravel\Job;
 use JobQueue\Laravel\Pool\PoolWorker;
 use JobQueue\Laravel\Queue;
 use Symfony\Component\Console\Attribute\AsCommand;
+use Symfony\Component\Console\Input\InputInterface;
 use Symfony\Component\Console\Output\BufferedOutput;
+use Symfony\Component\Console\Output\OutputInterface;
 
 /**
  * `queue:work` on a pool of forked processes (see PoolWorker). Options, output and failed-job logging are inherited.
@@ -42,7 +44,23 @@ final class WorkCommand extends Base
         foreach (PoolOption::all() as $option) {
             $this->signature .= " {$option->signature()}";
         }
+        $this->signature .= ' {--connection= : The same as the argument}';
         parent::__construct($worker, $cache);
+    }
+
+    /**
+     * Symfony's console 8.2 runs this command for `jobqueue work` itself, without ConsoleCommand. That command's
+     * --connection can come before or after the word "work".
+     */
+    protected function initialize(InputInterface $input, OutputInterface $output, mixed ...$arguments): void
+    {
+        parent::initialize($input, $output, ...$arguments);
+        $console = $this->getApplication();
+        $chain = $console && method_exists($console, 'getCommandChain') ? $console->getCommandChain() : null;
+        /** @var InputInterface|null $outer */
+        $outer = $chain?->getInput('jobqueue'); // @phpstan-ignore method.nonObject (PHPStan sees Symfony 7.4)
+        $option = $input->getOption('connection') ?? $outer?->getOption('connection');
+        $input->setArgument('connection', $input->getArgument('connection') ?? $option);
     }
 
     /**
