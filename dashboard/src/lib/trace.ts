@@ -17,7 +17,7 @@ const LIBRARIES = [
     /\/(?:site|dist)-packages\/([^/.]+)/,
     /\/lib(?:64)?\/python3[^/]*\/([^/.]+)/,
     // jobqueue's own packages, when they are used from its source tree
-    /\/integrations\/(?:laravel\/src|symfony\/src|shared)\/|\/python-ext\/\w+\/jobqueue\//,
+    /\/integrations\/(?:laravel|symfony|composer)\/src\/|\/python-ext\/\w+\/jobqueue\//,
     // Frames without a file, and the frameworks' entry scripts
     /^[[{<]|(?:^|\/)(?:artisan|bin\/console|manage\.py)$/,
 ];

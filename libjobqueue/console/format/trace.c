@@ -16,7 +16,7 @@
 static const char *const library_markers[] = {
     "/vendor/", "/site-packages/", "/dist-packages/", "/lib/python3", "/lib64/python3",
     /* jobqueue's own packages, when they are used from its source tree */
-    "/integrations/laravel/src/", "/integrations/symfony/src/", "/integrations/shared/",
+    "/integrations/laravel/src/", "/integrations/symfony/src/", "/integrations/composer/src/",
     "/python-ext/lib/jobqueue/",
     /* frames without a file, and the frameworks' entry scripts */
     "[internal function]", "{main}", "\"<frozen ", "/artisan(", "/bin/console(", "/manage.py\""};
