@@ -62,6 +62,8 @@ int jobq__schema_explain_failure(jobq__schema schema)
     jobq__error_save(&cause);
     if (schema.version <= 0 || schema.version >= JOBQ__SCHEMA_VERSION)
         return cause.code;
+    if (cause.code == JOBQ_ECONF) /* a missing privilege, whose message names the remedy */
+        cause.flags |= JOBQ__SCHEMA;
     return jobq__error_set_driver(cause.code, cause.flags, cause.driver, cause.native,
                                   "cannot migrate the store from schema version %" PRId64
                                   " to %d: %s",

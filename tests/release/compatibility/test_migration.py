@@ -256,10 +256,10 @@ def test_long_reader_fails_the_migration_until_it_ends(dsn: str, statement: str)
 
 
 def test_role_that_may_not_migrate_is_told_who_can(dsn: str) -> None:
-    with pytest.raises(
-        StoreError, match=r"cannot migrate .*\): run `jobqueue migrate` as the owner"
-    ):
-        assert_runs_a_job(create_user(dsn))
+    user = create_user(dsn)
+    with pytest.raises(StoreError, match=r"cannot migrate .*\): run `jobqueue migrate` as the own"):
+        assert_runs_a_job(user)
+    assert "check the DSN" not in str(Queue(user).doctor())
     assert not is_migrated(dsn)
 
 
