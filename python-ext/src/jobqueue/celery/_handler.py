@@ -5,7 +5,7 @@
 CeleryWorker registers a TaskHandler for each task. For each job, it does this:
 
 1. It builds Celery's Request from the message in the job's payload (see _message.py).
-2. It skips a task that is revoked, has expired, has succeeded or must wait for its rate limit.
+2. It skips a task that is revoked, has expired or must wait for its rate limit.
 3. It calls trace_task(), Celery's "tracer". That runs the task with its hooks and signals, stores
    the result, and publishes a retry or the next tasks of a canvas.
 4. It completes, retries or fails the job, according to what the tracer returned.
@@ -23,7 +23,7 @@ from contextlib import contextmanager, nullcontext
 from typing import TYPE_CHECKING, Any
 
 from billiard import einfo
-from celery import VERSION, signals, states
+from celery import signals, states
 from celery.app import trace
 from celery.app.task import Context
 from celery.backends.base import DisabledBackend
@@ -92,9 +92,6 @@ class TaskHandler:
             _announce_if_delayed(request)
             request.revoked()  # stores and announces the revocation
             job.log(f"The task did not run. It expired at {request.expires}.")
-        elif job.crashes and VERSION >= (5, 7) and _has_succeeded(self.task, request):
-            # Earlier versions of Celery run it again.
-            log.warning("Task %s[%s] succeeded before the worker was lost", job.name, request.id)
         else:
             self._execute(job, request)
 

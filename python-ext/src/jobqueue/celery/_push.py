@@ -76,7 +76,7 @@ def push(
 
     store = partial(_push_with_free_id, app, headers["id"], name, payload)
     if dead_job:
-        _replace_dead_job(app.queue, dead_job, store, options)
+        _replace_dead_job(app.queue, dead_job, headers["id"], store, options)
     else:
         store(options)
 
@@ -140,12 +140,19 @@ def _retry_running_job(run: TaskRun, payload: dict[str, Any], options: dict[str,
 
 
 def _replace_dead_job(
-    queue: Queue, dead: JobInfo, store: Callable[[dict[str, Any]], None], options: dict[str, Any]
+    queue: Queue,
+    dead: JobInfo,
+    task_id: Any,
+    store: Callable[[dict[str, Any]], None],
+    options: dict[str, Any],
 ) -> None:
     """Stores the retry of a lost task, and only then deletes its dead job (rule C16)."""
     current = queue.find(dead.id)
+    if not current and not any(queue.find(id) for id in job_ids(task_id)):
+        # Otherwise Celery would leave the result at RETRY for ever.
+        raise RuntimeError(f"cannot retry the job {dead.id}: it was deleted or has expired")
     if not current or current.state is not State.DEAD:
-        return  # an operator has retried or deleted it, or an earlier call has replaced it
+        return  # an operator has retried it, or an earlier call has replaced it
     if queue.steps(dead.id):
         raise RuntimeError(f"cannot retry the job {dead.id}: a new job would repeat its steps")
     # With this key, a failure hook that is repeated after a crash stores no second retry.

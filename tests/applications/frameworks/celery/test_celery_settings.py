@@ -133,17 +133,17 @@ def test_rate_limits_can_be_disabled(either):
 
 
 def test_a_redelivered_task_that_has_succeeded_is_skipped(either):
-    needs_setting = celery.VERSION < (5, 7)
-    message = "already completed" if needs_setting else "succeeded before the worker was lost"
     either.settings |= {
         "task_acks_late": True,
         "task_reject_on_worker_lost": True,
-        "worker_deduplicate_successful_tasks": needs_setting,
+        "worker_deduplicate_successful_tasks": True,
         "worker_lost_wait": 0.1,
     }
     with working(either, "--loglevel=INFO", "--logfile=log"):
         call(either, "say", "crash")
-        wait_until(lambda: message in (either.directory / "log").read_text())
+        # Celery 5.7's own worker notices the result before it delivers the task again.
+        skipped = re.compile("already completed|succeeded before the worker was lost")
+        wait_until(lambda: skipped.search((either.directory / "log").read_text()))
     assert either.ledger() == ["crash"]
 
 

@@ -154,6 +154,22 @@ def test_a_job_that_an_operator_has_retried_gets_no_second_retry(shop: Project) 
 
 
 @needs_setting
+def test_a_task_fails_if_its_dead_job_was_deleted_before_the_retry(shop: Project) -> None:
+    shop.settings["fault"] = "deletion"
+    result = send(shop, "kill", times=1)
+    drain(shop)
+    assert (result.state, shop.ledger()) == ("FAILURE", ["run0", "WorkerLostError"])
+
+
+def test_the_result_of_an_earlier_message_does_not_stop_a_redelivery(shop: Project) -> None:
+    shop.settings |= {**REJECTING, "task_retry_on_worker_lost": False}
+    shop.app.backend.mark_as_done("nightly", "yesterday")
+    send(shop, "kill", times=1, task_id="nightly")
+    drain(shop)
+    assert shop.ledger() == ["run0", "run0"]
+
+
+@needs_setting
 def test_a_retry_does_not_repeat_stored_steps(shop: Project) -> None:
     result = send(shop, "kill", times=99, task="lose_with_step")
     drain(shop)

@@ -59,6 +59,8 @@ class Faulty(Task):
             kill_before_deleting()
         if is_due("manual retry"):
             app.queue.retry(options["task_id"])
+        if is_due("deletion"):
+            app.queue.delete(options["task_id"])
         return super().apply_async(*args, **options)
 
     def on_retry(self, error: BaseException, *args: Any) -> None:
