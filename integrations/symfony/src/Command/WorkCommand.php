@@ -20,6 +20,7 @@ use JobQueue\Symfony\Transport\Transports;
 use Symfony\Component\Console\Attribute\AsCommand;
 use Symfony\Component\Console\Command\Command;
 use Symfony\Component\Console\Command\SignalableCommandInterface;
+use Symfony\Component\Console\Event\ConsoleTerminateEvent;
 use Symfony\Component\Console\Exception\InvalidArgumentException;
 use Symfony\Component\Console\Exception\InvalidOptionException;
 use Symfony\Component\Console\Input\InputArgument;
@@ -238,15 +239,21 @@ final class WorkCommand extends Command implements SignalableCommandInterface
             $db->close();
         }
 
+        $childEnd = new ConsoleTerminateEvent($this, $input, $output, self::SUCCESS);
         if ($usesConfiguration || count($pools) > 1) {
             // Pools::run() starts this command again for each pool, and calls the callback in that process.
             $run = fn(): int => Pools::run(
                 $workerOptions,
-                fn(string $name, array $queues, array $options) => $this->runner->run($io, $pools[$name], $options),
+                fn(string $name, array $queues, array $options) => $this->runner->run(
+                    $io,
+                    $pools[$name],
+                    $options,
+                    $childEnd,
+                ),
             );
         } else {
             $onlyPool = reset($pools);
-            $run = fn(): int => $this->runner->run($io, $onlyPool, $onlyPool->workerOptions());
+            $run = fn(): int => $this->runner->run($io, $onlyPool, $onlyPool->workerOptions(), $childEnd);
         }
 
         return $this->runToEnd($run, $reload);

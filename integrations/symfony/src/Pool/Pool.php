@@ -55,6 +55,7 @@ final class Pool
         private readonly array $transports,
         private readonly SteppedWorker $messenger,
         private readonly UnixSignals $signals,
+        private readonly ConsoleTermination $termination,
         private readonly Connections $connections,
         CacheItemPoolInterface $restartSignal,
         ApplicationFiles $files,
@@ -157,6 +158,7 @@ final class Pool
         // is unused, because jobs come from the master.
         $this->pollStore?->remove();
         $this->signals->listenInChild($this->native);
+        $this->termination->loadListeners();
         $this->child->start();
     }
 
@@ -168,7 +170,11 @@ final class Pool
     {
         // The application's listeners and shutdown functions run first, because they may connect again.
         register_shutdown_function($this->connections->closeAll(...));
-        $this->messenger->stop();
+        try {
+            $this->messenger->stop();
+        } finally {
+            $this->termination->dispatch();
+        }
     }
 
     private function reportLongWait(Event $event): void

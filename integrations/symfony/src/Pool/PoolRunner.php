@@ -12,6 +12,7 @@ use JobQueue\Symfony\Transport\Limits;
 use JobQueue\Symfony\Transport\Transports;
 use Psr\Cache\CacheItemPoolInterface;
 use Psr\Log\LoggerInterface;
+use Symfony\Component\Console\Event\ConsoleTerminateEvent;
 use Symfony\Component\Console\Style\SymfonyStyle;
 use Symfony\Component\EventDispatcher\EventDispatcherInterface;
 use Symfony\Component\EventDispatcher\EventSubscriberInterface;
@@ -57,8 +58,9 @@ final class PoolRunner
      * Runs one pool with this process as its master, and returns the exit status.
      *
      * @param array<string, mixed> $options those of JobQueue\Worker
+     * @param ConsoleTerminateEvent $childEnd what each child dispatches when it stops
      */
-    public function run(SymfonyStyle $io, PoolSettings $settings, array $options): int
+    public function run(SymfonyStyle $io, PoolSettings $settings, array $options, ConsoleTerminateEvent $childEnd): int
     {
         $this->mode->killsChildren = $settings->timeout > 0 || $settings->drain > 0;
         if ($this->hasBatchHandlers) {
@@ -86,6 +88,7 @@ final class PoolRunner
             $jobqueueTransports,
             $messenger,
             $this->signals,
+            new ConsoleTermination($this->events, $childEnd, $this->logger),
             $this->connections,
             $this->restartSignalCache,
             $this->files,
