@@ -174,6 +174,23 @@ def test_a_child_that_is_replaced_passes_on_the_restart_flag(pool):
     assert pool.start_worker("--memory=1").status() == 0
 
 
+@pytest.mark.parametrize("preload", ["true", "false"])
+def test_a_replacement_child_obeys_an_earlier_restart_flag(pool, preload):  # rule K6
+    """A command that calls queue:restart raises no event, and so sets only Laravel's flag."""
+    pool.on_boot("Artisan::command('deploy', fn () => $this->call('queue:restart'));")
+    crash = "function () { sleep(1); Artisan::call('deploy'); posix_kill(getmypid(), SIGKILL); }"
+    pool.php(f"dispatch(job('a', {crash}, tries: 2));")
+    assert pool.start_worker(f"--preload={preload}", "--stop-when-empty").status() == 0
+    assert pool.notes() == ["a 1"]
+
+
+@pytest.mark.parametrize("seconds", [-10, 3600], ids=["past", "future"])
+def test_a_restart_flag_from_before_the_command_is_ignored(pool, seconds):  # rule K6
+    pool.php(f"Cache::forever('illuminate:queue:restart', time() + {seconds}); dispatch(job('a'));")
+    pool.work()
+    assert pool.notes() == ["a 1"]
+
+
 def test_the_limits_end_the_command(pool):  # rule G9
     pool.php("Queue::bulk(array_fill(0, 3, job('a')));")
     assert pool.start_worker("--max-jobs=2").status() == 0

@@ -235,14 +235,23 @@ def test_a_message_that_keeps_crashing_fails_for_good(pool, crash):
     assert sorted(pool.notes()) == ["other", "started", "started", "started"]
 
 
-def test_a_replacement_child_obeys_an_earlier_stop_workers(pool):
+@pytest.mark.parametrize("preload", ["--preload", "--no-preload"])
+def test_a_replacement_child_obeys_an_earlier_stop_workers(pool, preload):  # rule K6
     pool.send(f"$this->note('started'); $this->await(); {CRASH}")
-    worker = pool.work("async")
+    worker = pool.work("async", preload)
     wait_until(pool.notes)
     pool.console("messenger:stop-workers").output()
     pool.proceed()
-    worker.output()
+    wait_until(lambda: len(pool.notes()) > 1 or worker.poll() is not None)
     assert pool.notes() == ["started"]
+    worker.output()
+
+
+def test_a_stop_workers_from_before_the_command_is_ignored(pool):  # rule K6
+    pool.console("messenger:stop-workers").output()
+    pool.send("$this->note(1)")
+    pool.work_until_empty("async", "--no-preload")
+    assert pool.notes() == [1]
 
 
 def test_the_memory_limit_replaces_a_child_without_stopping_the_pool(pool):

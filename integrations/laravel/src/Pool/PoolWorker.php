@@ -29,6 +29,7 @@ use JobQueue\Laravel\Queue;
 use JobQueue\Laravel\WorkerListeners;
 use JobQueue\OpenTelemetry\WorkerTracing;
 use JobQueue\RecordedException;
+use JobQueue\Shared\MasterStart;
 use JobQueue\State;
 use JobQueue\Worker as NativeWorker;
 
@@ -69,11 +70,14 @@ final class PoolWorker extends Worker
     private string $connectionName;
 
     /**
-     * The timestamp of the last queue:restart when this child started. A different one means a new request.
+     * The timestamp of the last queue:restart before the master started. A different one means a new request.
      *
      * @var int|null
      */
     private mixed $lastRestart = null;
+
+    /** When the master started, as a Unix time. */
+    private float $masterStartedAt;
 
     private int $startedAtNs;
     private bool $childStarted = false;
@@ -117,6 +121,7 @@ final class PoolWorker extends Worker
         $this->transactions = $app->make(TransactionGuard::class);
         $this->jobsProcessed = 0;
         $this->startedAtNs = hrtime(true);
+        $this->masterStartedAt = MasterStart::share();
     }
 
     /**
@@ -177,9 +182,11 @@ final class PoolWorker extends Worker
     {
         $this->transactions->workerStarted();
         $this->app->make(WorkerListeners::class)->workOn($this->connectionName);
-        // The master does not read this timestamp, because its children would inherit the connection to the cache. A
-        // queue:restart from before this line is not missed: it also reaches the master, through the store.
-        $this->lastRestart = $this->getTimestampOfLastQueueRestart();
+        // The master does not read this timestamp, because its children would inherit the connection to the cache.
+        $lastRestart = $this->getTimestampOfLastQueueRestart();
+        // A time in the future comes from a wrong clock, and would restart every new worker until then.
+        $isPending = $lastRestart > $this->masterStartedAt && $lastRestart <= time();
+        $this->lastRestart = $isPending ? null : $lastRestart;
         $this->app->instance('queue.worker', $this);
         $this->callInherited('listenForSignals');
         if (class_exists(WorkerStarting::class)) {

@@ -9,6 +9,7 @@ use JobQueue\Event;
 use JobQueue\Internal\JobInternals;
 use JobQueue\Internal\WorkerInternals;
 use JobQueue\Job;
+use JobQueue\Shared\MasterStart;
 use JobQueue\Symfony\Transport;
 use JobQueue\Worker as NativeWorker;
 use Psr\Cache\CacheItemInterface;
@@ -30,7 +31,7 @@ final class ChildProcess
 
     private readonly Batch $batch;
 
-    /** When the application was booted, which for a forked child happened in the master. */
+    /** When the master started, as a Unix time. */
     private readonly float $startedAt;
 
     /** Whether this child has had no job since the last call of beforeNextJob(). */
@@ -51,16 +52,17 @@ final class ChildProcess
         private readonly PoolSettings $settings,
     ) {
         $this->batch = new Batch($transports, $messenger, $settings, $logger);
-        $this->startedAt = microtime(true);
+        $this->startedAt = MasterStart::share();
     }
 
     public function start(): void
     {
         try {
-            if ($this->wasStopWorkersRun()) {
-                $this->messenger->worker->stop();
-            }
             $this->runTurn($this->messenger->start(...));
+            // Messenger's own listener obeys only the requests that follow WorkerStartedEvent.
+            if (!$this->messenger->stopped && $this->wasStopWorkersRun()) {
+                $this->runTurn($this->messenger->stop(...));
+            }
         } catch (\Throwable $e) {
             $this->backOff($e);
 
@@ -162,7 +164,7 @@ final class ChildProcess
         }
     }
 
-    /** Whether messenger:stop-workers has asked for a restart since the application was booted. */
+    /** Whether messenger:stop-workers has asked for a restart since the master started. */
     private function wasStopWorkersRun(): bool
     {
         $key = StopWorkerOnRestartSignalListener::RESTART_REQUESTED_TIMESTAMP_KEY;
