@@ -673,7 +673,7 @@ final class QueueInternals
     public static function releaseHolds(\JobQueue\Queue $queue, string $name, array $holds): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
     public static function refuseBatchRetries(\JobQueue\Queue $queue, string $id, ?string $reason = null): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
     public static function hasDeadBudget(\JobQueue\Queue $store): bool { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
-    public static function findExcessDeadJobs(\JobQueue\Queue $store, ?string $queue, string $prefix, ?array $queues): array { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+    public static function findExcessDeadJobs(\JobQueue\Queue $store, ?string $queue, string $prefix, ?array $queues, ?array $names = null, float $keepDead = 0): array { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
     public static function discardDeadJobs(\JobQueue\Queue $store, array $ids): int { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
     public static function setDeletionListener(\JobQueue\Queue $queue, ?\Closure $listener): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
     public static function beginLimits(\JobQueue\Queue $store, string $note): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
@@ -690,6 +690,7 @@ final class JobInternals
     public static function postpone(\JobQueue\Job $job, float $delay): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
     public static function markTimedOut(\JobQueue\Job $job): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
     public static function markNotAttempted(\JobQueue\Job $job): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+    public static function expireIfDead(\JobQueue\Job $job, int $days): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
     public static function onInterrupt(\JobQueue\Job $job, callable $callback): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
     public static function resetTimeout(\JobQueue\Job $job): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
     public static function mask(\JobQueue\Job $job, #[\SensitiveParameter] string $text): string { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }

@@ -376,6 +376,21 @@ ZEND_METHOD(JobQueue_Internal_JobInternals, markNotAttempted)
     }
 }
 
+ZEND_METHOD(JobQueue_Internal_JobInternals, expireIfDead)
+{
+    zval *object;
+    zend_long days;
+    ZEND_PARSE_PARAMETERS_START(2, 2)
+        Z_PARAM_OBJECT_OF_CLASS(object, php_jobq_ce_job)
+        Z_PARAM_LONG(days)
+    ZEND_PARSE_PARAMETERS_END();
+    if (days < 1 || days > UINT8_MAX) {
+        zend_argument_value_error(2, "must be 1 to %d", UINT8_MAX);
+        RETURN_THROWS();
+    }
+    jobq_job_expire_if_dead(php_jobq_job_from(Z_OBJ_P(object))->job, (uint8_t)days);
+}
+
 /* ---- settling a RESERVED job ----------------------------------------------------------------- */
 
 ZEND_METHOD(JobQueue_Job, done)

@@ -2390,10 +2390,12 @@ final class QueueInternals
      *
      * @param string|null $queue the queue in which a job has just failed, or null when a worker starts
      * @param string $prefix of the names of the framework's jobs
+     * @param float $keepDead only jobs that are kept for this many seconds count; 0 is for ever
      * @phpstan-param list<string>|null $queues
+     * @phpstan-param list<string>|null $names
      * @phpstan-return list<string>
      */
-    public static function findExcessDeadJobs(\JobQueue\Queue $store, ?string $queue, string $prefix, ?array $queues): array {}
+    public static function findExcessDeadJobs(\JobQueue\Queue $store, ?string $queue, string $prefix, ?array $queues, ?array $names = null, float $keepDead = 0): array {}
 
     /**
      * Deletes such jobs and their failure hooks without calling the deletion listener. Returns their number.
@@ -2487,6 +2489,12 @@ final class JobInternals
      * the job that attempt's reason and error.
      */
     public static function markNotAttempted(\JobQueue\Job $job): void {}
+
+    /**
+     * Makes a following fail() keep the job for $days instead of keepDead, unless it is cancelled, is in a flow, or has
+     * steps.
+     */
+    public static function expireIfDead(\JobQueue\Job $job, int $days): void {}
 
     /**
      * Sets a callback that runs when the handler is interrupted, before the exception is thrown and so before any catch or

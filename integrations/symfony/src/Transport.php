@@ -77,6 +77,12 @@ final class Transport implements
 
     /**
      * @internal
+     * @var (\Closure(Job): void)|null called before a message becomes a dead job
+     */
+    public ?\Closure $beforeDeadJob = null;
+
+    /**
+     * @internal
      * @var (\Closure(): void)|null called after a message has become a dead job
      */
     public ?\Closure $onDeadJob = null;
@@ -252,6 +258,7 @@ final class Transport implements
                 'error' => $e->getMessage(),
                 'exception' => $e,
             ]);
+            $this->beforeDeadJob?->__invoke($job);
             // Steps of earlier attempts cannot be undone, because no handler can run without the message.
             $job->fail($e, undo: false);
             $this->onDeadJob?->__invoke();
@@ -279,6 +286,9 @@ final class Transport implements
         $stamp = self::stampOf($envelope);
         $failure = self::causeOf($stamp->deadJobError);
         $becomesDead = $failure !== null && $stamp->job !== null && !$stamp->settled;
+        if ($becomesDead) {
+            $this->beforeDeadJob?->__invoke($stamp->job);
+        }
         $this->settle($stamp, function () use ($stamp, $envelope, $failure): void {
             if ($stamp->job !== null) {
                 self::finishReserved($stamp, $stamp->job, $envelope, $failure);

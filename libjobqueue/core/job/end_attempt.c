@@ -53,6 +53,12 @@ void jobq_job_mark_timed_out(jobq_job *job)
         set_cause(job, JOBQ__CAUSE_TIMEOUT, JOBQ__REASON_TIMED_OUT);
 }
 
+void jobq_job_expire_if_dead(jobq_job *job, uint8_t days)
+{
+    if (job)
+        job->cause.keep_dead_days = days;
+}
+
 /* Reads the previous attempt from the store. If it was aborted, sets job->cause.reason and
  * job->previous_error from it. */
 static void adopt_previous_abort(jobq_job *job)

@@ -49,6 +49,8 @@ typedef struct {
     /* For deciding whether to run the undos: */
     bool gives_up;   /* the handler has failed the job on purpose (rule S17) */
     bool began_step; /* this run has begun a step; never set in a run for undos */
+
+    uint8_t keep_dead_days; /* from jobq_job_expire_if_dead; 0 = none */
 } jobq__cause;
 
 /* What happens to the job next. `op` is DONE, RETRY (after delay_ms), REQUEUE (as if never

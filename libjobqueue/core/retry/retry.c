@@ -158,7 +158,14 @@ typedef struct {
 
 static void mark_dead(decision *d, int reason)
 {
-    jobq__disposition_set_dead(d->policy, reason, d->out);
+    const jobq__cause *cause = &d->end->cause;
+    jobq__policy policy = *d->policy;
+    /* Deleting such a job would lose its undos, or what a retry needs to continue it. */
+    const bool has_state = policy.has_attachments || cause->began_step || policy.in_flow;
+
+    if (cause->keep_dead_days > 0 && !has_state && reason != JOBQ__REASON_CANCELLED)
+        policy.keep_dead_ms = cause->keep_dead_days * INT64_C(86400000);
+    jobq__disposition_set_dead(&policy, reason, d->out);
 }
 
 static void schedule_retry(decision *d, int64_t delay_ms)

@@ -22,6 +22,7 @@ final class DeadJobBudget
      * @param string $prefix of the names of the framework's jobs
      * @param list<string>|null $queues null for all
      * @param (\Closure(list<string>): list<string>)|null $approve returns those of the ids that may be deleted
+     * @param int $keepDead the seconds for which the adapter keeps these jobs; 0 is for ever
      */
     public function __construct(
         private readonly Queue $store,
@@ -29,13 +30,21 @@ final class DeadJobBudget
         private readonly string $prefix,
         private readonly ?array $queues = null,
         private readonly ?\Closure $approve = null,
+        private readonly int $keepDead = 0,
     ) {}
 
     /** Call this with the queue of a job that has failed, or with null when a worker starts. */
     public function enforce(?string $failedQueue): void
     {
         try {
-            $ids = QueueInternals::findExcessDeadJobs($this->store, $failedQueue, $this->prefix, $this->queues);
+            $ids = QueueInternals::findExcessDeadJobs(
+                $this->store,
+                $failedQueue,
+                $this->prefix,
+                $this->queues,
+                null,
+                $this->keepDead,
+            );
             if ($ids && $this->approve) {
                 $ids = ($this->approve)($ids);
             }

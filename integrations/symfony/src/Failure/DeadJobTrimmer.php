@@ -5,18 +5,23 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony\Failure;
 
+use JobQueue\Internal\JobInternals;
 use JobQueue\Internal\QueueInternals;
+use JobQueue\Job;
 use JobQueue\Shared\DeadJobBudget;
 use JobQueue\Symfony\Transport;
 use JobQueue\Symfony\Transport\Transports;
 
 /**
- * Limits the size of the dead jobs that Messenger would have discarded, for lack of a failure transport (rule F15).
+ * Limits the age (rule F4) and the size (rule F15) of the dead jobs that Messenger would have discarded, for lack of a
+ * failure transport.
  *
  * @internal
  */
 final class DeadJobTrimmer
 {
+    private const KEEP_DAYS = 7;
+
     /** @var array<string, DeadJobBudget|null> by the name of a transport */
     private array $budgets = [];
 
@@ -27,6 +32,13 @@ final class DeadJobTrimmer
     {
         foreach ($names as $name) {
             $this->budgetOf($name)?->enforce(failedQueue: null);
+        }
+    }
+
+    public function beforeFailure(string $name, Transport $transport, Job $job): void
+    {
+        if ($this->mayDiscard($name, $transport)) {
+            JobInternals::expireIfDead($job, self::KEEP_DAYS);
         }
     }
 
@@ -43,7 +55,13 @@ final class DeadJobTrimmer
             $queues = $applies && $this->mayDiscard($name, $transport) ? $this->discardableQueues($transport) : [];
             $this->budgets[$name] =
                 $transport && $queues
-                    ? new DeadJobBudget($transport->store, $transport->logger, Transport::PREFIX, $queues)
+                    ? new DeadJobBudget(
+                        $transport->store,
+                        $transport->logger,
+                        Transport::PREFIX,
+                        $queues,
+                        keepDead: self::KEEP_DAYS * 86400,
+                    )
                     : null;
         }
 

@@ -5,6 +5,7 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony\Transport;
 
+use JobQueue\Job;
 use JobQueue\Symfony\Failure\DeadJobTrimmer;
 use JobQueue\Symfony\Failure\FailureRouting;
 use JobQueue\Symfony\Failure\FailureView;
@@ -74,6 +75,7 @@ final class Transports
     public function add(string $name, Transport $transport): Transport|FailureView
     {
         $this->jobqueueTransports[$name] = $transport;
+        $transport->beforeDeadJob = fn(Job $job) => $this->trimmer->beforeFailure($name, $transport, $job);
         $transport->onDeadJob = fn() => $this->trimmer->afterFailure($name, $transport->queue);
 
         if (!in_array($name, $this->failureNames, true)) {

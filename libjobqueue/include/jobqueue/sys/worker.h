@@ -430,5 +430,10 @@ JOBQ_API void jobq_job_mark_timed_out(jobq_job *job);
  * error. If the store cannot provide them, the caller's error is kept. @since 0.1 */
 JOBQ_API void jobq_job_mark_not_attempted(jobq_job *job);
 
+/* If this attempt leaves the job dead, keeps it for `days` instead of keep_dead. This is for a job
+ * that its framework would have discarded. It does not apply to one that is cancelled, is in a
+ * flow, or has steps. `job` may be NULL. @since 0.3 */
+JOBQ_API void jobq_job_expire_if_dead(jobq_job *job, uint8_t days);
+
 JOBQ_END_DECLS
 #endif
