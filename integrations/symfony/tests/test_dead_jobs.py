@@ -277,3 +277,34 @@ def test_an_attempt_has_what_the_default_channel_received(app):
     )
     app.work_until_empty("async", on_boot="App\\Logging::install($this->events)")
     assert app.run(f"return {STORE}->find('{id}')->history[0]['log']") == "INFO order 7"
+
+
+CHARGE_AND_FAIL_ONCE = f"$this->steps->step('charge', fn () => $this->note('charged')); {FAIL_ONCE}"
+
+
+def test_a_listed_message_that_is_dispatched_again_keeps_its_steps(app):  # rule G13
+    """These are the calls of Symfony 8.2's FailedMessageRepository::redispatch()."""
+    [id] = fail(app, CHARGE_AND_FAIL_ONCE)
+    app.run(
+        f"""$envelope = $this->transports->get('failed')->find('{id}');
+        $this->bus->dispatch($envelope
+            ->withoutStampsOfType(Stamp\\NonSendableStampInterface::class)
+            ->withoutAll(Stamp\\TransportMessageIdStamp::class)
+            ->withoutAll(Stamp\\SentToFailureTransportStamp::class));
+        $this->transports->get('failed')->ack($envelope)"""
+    )
+    app.work_until_empty("async")
+    assert (app.notes(), app.count("failed")) == (["charged", "retried"], 0)
+
+
+@pytest.mark.parametrize("transport", ["high", "json"])
+def test_a_listed_message_with_steps_can_be_moved_to_another_transport(app, transport):  # rule G13
+    [id] = fail(app, CHARGE_AND_FAIL_ONCE)
+    app.run(
+        f"""$envelope = $this->transports->get('failed')->find('{id}');
+        $this->transports->get('{transport}')
+            ->send($envelope->withoutAll(Stamp\\ErrorDetailsStamp::class));
+        $this->transports->get('failed')->ack($envelope)"""
+    )
+    app.work_until_empty(transport)
+    assert (app.notes()[-1], app.count("failed")) == ("retried", 0)

@@ -207,6 +207,9 @@ final class FailureView implements
     private static function envelopeOf(string $name, Transport $source, JobInfo $info): Envelope
     {
         $envelope = $source->inspect($info)->with(new SentToFailureTransportStamp($name));
+        if ($info->flowId !== null || $source->jobs->hasSteps($info->id)) {
+            $envelope = $envelope->with(ListedJobStamp::of(Transport::stampOf($envelope)));
+        }
         // Messenger adds a numbered RedeliveryStamp for each retry, and one with the count 0 for the final failure.
         foreach (array_slice($info->history, 0, -1) as $i => $attempt) {
             $envelope = $envelope->with(new RedeliveryStamp($i + 1, $attempt['ended']));

@@ -192,11 +192,7 @@ final class OutcomeListener implements EventSubscriberInterface
         }
         $usedStepsInThisRun = $stamp->stepHandler !== null;
         $hasParent = $stamp->job->flowId !== null;
-        try {
-            // steps() lists the steps of earlier runs, and the signals.
-            return $usedStepsInThisRun || $hasParent || $stamp->transport->store->steps($stamp->id);
-        } catch (QueueException) {
-            return true;
-        }
+
+        return $usedStepsInThisRun || $hasParent || $stamp->transport->jobs->hasSteps($stamp->id);
     }
 }

@@ -10,6 +10,7 @@ use JobQueue\Job;
 use JobQueue\JobUndone;
 use JobQueue\Symfony\Doctrine\Connections;
 use JobQueue\Symfony\Failure\DeadJobRetries;
+use JobQueue\Symfony\Failure\ListedJobStamp;
 use JobQueue\Symfony\JobStamp;
 use JobQueue\Symfony\Throttled;
 use JobQueue\UndoFailed;
@@ -72,6 +73,9 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
         if ($dead && ($isNewDelivery || $isRedispatch)) {
             $this->retries->retryOriginal($dead);
 
+            return $envelope;
+        }
+        if ($isRedispatch && $envelope->last(ListedJobStamp::class)?->requeue($this->retries)) {
             return $envelope;
         }
         if (!$isNewDelivery || !$stamp?->job) {

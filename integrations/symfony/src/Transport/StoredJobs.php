@@ -75,6 +75,16 @@ final class StoredJobs
         }
     }
 
+    /** Whether the job has stored steps or signals. True if the store cannot tell. */
+    public function hasSteps(string $id): bool
+    {
+        try {
+            return $this->store->steps($id) !== [];
+        } catch (QueueException) {
+            return true;
+        }
+    }
+
     /**
      * Requeues a dead job. Returns false if another client has requeued or deleted it.
      * @throws ActionIncomplete the store refuses the retry
