@@ -351,9 +351,12 @@ def test_an_outage_fails_the_dispatch_of_a_batch(app):
 
 DEDUPLICATED = r"""
 #[JobQueue\Laravel\Attributes\Unique] class Once extends Fixtures\TestJob {}
-#[JobQueue\Laravel\Attributes\Debounce(60)] class Latest extends Fixtures\TestJob {}
-#[JobQueue\Laravel\Attributes\Debounce(60, maxWait: 100)] class Bounded extends Fixtures\TestJob {}
-#[JobQueue\Laravel\Attributes\Debounce(0)] class Prompt extends Fixtures\TestJob {}
+#[JobQueue\Laravel\Attributes\Debounce(60)]
+class Latest extends Fixtures\TestJob { public $uniqueId = 'all'; }
+#[JobQueue\Laravel\Attributes\Debounce(60, maxWait: 100)]
+class Bounded extends Fixtures\TestJob { public $uniqueId = 'all'; }
+#[JobQueue\Laravel\Attributes\Debounce(0)]
+class Prompt extends Fixtures\TestJob { public $uniqueId = 'all'; }
 """
 DISPATCHES = ["Queue::push(%s)", "Queue::bulk([%s])"]
 

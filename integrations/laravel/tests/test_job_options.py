@@ -11,7 +11,8 @@ use Illuminate\Contracts\Queue\ShouldQueue;
 
 #[Priority(5)] class Urgent extends Fixtures\TestJob { use JobQueue\Laravel\HasPriority; }
 #[Unique] class Once extends Fixtures\TestJob {}
-#[Debounce(3600)] class Debounced extends Fixtures\TestJob {}
+#[Debounce(3600)]
+class Debounced extends Fixtures\TestJob { public $uniqueId = 'all'; }
 #[Priority(5), Unique] class Everything extends Fixtures\TestJob {
     function tags() { return ['report']; }
 }

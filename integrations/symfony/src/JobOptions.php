@@ -32,7 +32,7 @@ final class JobOptions implements StampInterface
      *     limits
      * @param string|null $unique drops the message if one of the same class with this key is waiting or running
      * @param float|null $debounce seconds to wait. A later message of the same class and key replaces this one, and
-     *     waits again.
+     *     waits again. Without $unique, the key consists of all of the message's properties.
      * @param float|null $maxWait with $debounce: the longest wait in seconds since the first of the messages
      * @param list<string> $tags shown and searchable in the dashboard
      * @param int|float|string|null $cost how much of its transport's quota each attempt uses: a whole number from 0
@@ -84,14 +84,15 @@ final class JobOptions implements StampInterface
      * so that an invoice and an order with the same number do not collide.
      *
      * @internal
+     * @param \Closure(): string $digest returns the digest of the message's properties
      */
-    public function key(string $class): ?string
+    public function key(string $class, \Closure $digest): ?string
     {
         if ($this->unique === null && $this->debounce === null) {
             return null;
         }
 
-        return "$class:$this->unique";
+        return "$class:" . ($this->unique ?? $digest());
     }
 
     /** @return array<class-string, self> by the interface or class that has the attribute, most specific last */

@@ -211,6 +211,7 @@ final class JobQueueSymfonyBundle extends AbstractBundle
                 service('jobqueue.store_connections'),
                 service('jobqueue.fallback')->nullOnInvalid(),
                 service('jobqueue.holds'),
+                service('parameter_bag'),
             ])
             ->tag('messenger.transport_factory')
             ->tag('monolog.logger', ['channel' => 'messenger'])

@@ -152,7 +152,7 @@ final class Transport implements
         $declared = JobOptions::of($envelope);
         $options += $isFailureCopy
             ? ['delay' => $delay, 'tags' => $declared->tags, 'cost' => $declared->cost]
-            : self::pushOptions($declared, $class, $delay);
+            : $this->pushOptions($envelope, $declared, $class, $delay);
         // On the Doctrine transport, a negative delay puts a message ahead.
         $hasNegativeDelay = ($envelope->last(DelayStamp::class)?->getDelay() ?? 0) < 0;
         $options['priority'] ??= $hasNegativeDelay ? 1 : null;
@@ -176,7 +176,7 @@ final class Transport implements
      *
      * @return array<string, mixed>
      */
-    private static function pushOptions(JobOptions $declared, string $class, float $delay): array
+    private function pushOptions(Envelope $envelope, JobOptions $declared, string $class, float $delay): array
     {
         $options = [
             'delay' => $delay,
@@ -185,7 +185,7 @@ final class Transport implements
             'cost' => $declared->cost,
             'tags' => $declared->tags,
         ];
-        $options['unique'] = $declared->key($class);
+        $options['unique'] = $declared->key($class, fn() => $this->payloads->digest($envelope->getMessage()));
         if ($declared->debounce === null) {
             return $options;
         }
@@ -475,7 +475,7 @@ final class Transport implements
         [$class, $payload] = $this->encode($envelope);
         $delay = self::delaySeconds($envelope);
         $options = array_filter(
-            self::pushOptions(JobOptions::of($envelope), $class, $delay),
+            $this->pushOptions($envelope, JobOptions::of($envelope), $class, $delay),
             static fn(mixed $value) => $value !== null,
         );
         $options += PayloadBuilder::options($envelope);

@@ -33,11 +33,54 @@ def test_debounce_keeps_the_last_message(pool):
     assert (
         pool.run(
             f"""{DISPATCH};
-        foreach (['a', 'b'] as $code) $ids[] = $dispatch(new Run($code), new JobOptions(debounce: 60));
+        foreach (['a', 'b'] as $code) $ids[] = $dispatch(new Run($code), new JobOptions(unique: '', debounce: 60));
         return [{STORE}->stats('async')->delayed, $this->transports->get('async')->find($ids[0])->getMessage()->code]"""
         )
         == [1, "b"]
     )
+
+
+@pytest.mark.parametrize(
+    "value",
+    [
+        "%d",
+        "new DateTimeImmutable('@%d')",
+        "new ArrayObject([%d])",
+        "(object) ['nested' => [0.1 * %d]]",
+        "new Symfony\\Component\\Messenger\\Envelope(new Run('%d'))",
+    ],
+    ids=["number", "date", "internal object", "nested", "private property"],
+)
+def test_debounce_without_a_key_compares_the_properties(pool, value):  # rule A13
+    def delayed_after(number):
+        return pool.run(
+            f"""{DISPATCH};
+            $message = (object) ['value' => {value % number}];
+            $dispatch($message, new JobOptions(debounce: 60, priority: random_int(0, 9)),
+                new Stamp\\TransportNamesStamp('async'));
+            return {STORE}->stats('async')->delayed"""
+        )
+
+    assert [delayed_after(number) for number in (1, 1, 2)] == [1, 1, 2]
+
+
+def test_a_derived_key_depends_on_the_secret_of_the_application(pool):  # rule A13
+    key, with_secret = pool.run(
+        f"""{DISPATCH};
+        $id = $dispatch($message = new Run('1234'), new JobOptions(debounce: 60));
+        return [{STORE}->find($id)->unique, JobQueue\\Shared\\ValueDigest::of($message, 'test')]"""
+    )
+    assert key == f"App\\Run:{with_secret}"
+
+
+def test_debounce_refuses_an_array_that_contains_itself(pool):  # rule A13
+    error = pool.run(
+        f"""{DISPATCH}; $list = []; $list[] = &$list;
+        $stamps = [new JobOptions(debounce: 60), new Stamp\\TransportNamesStamp('async')];
+        try {{ $dispatch((object) ['list' => $list], ...$stamps); }}
+        catch (InvalidArgumentException $e) {{ return $e->getMessage(); }}"""
+    )
+    assert "an array contains itself" in error
 
 
 @pytest.mark.parametrize("worker", [TRANSPORT, POOL])

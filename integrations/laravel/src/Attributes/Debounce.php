@@ -7,6 +7,7 @@ namespace JobQueue\Laravel\Attributes;
 
 /**
  * Delays a job, and replaces it if another one of the same class, group, tenant and uniqueId() is dispatched meanwhile.
+ * Without a uniqueId(), the two must have equal properties.
  */
 #[\Attribute(\Attribute::TARGET_CLASS)]
 final class Debounce

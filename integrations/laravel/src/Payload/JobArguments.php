@@ -33,7 +33,7 @@ use JobQueue\Internal\Arguments;
 final class JobArguments
 {
     /** The properties with which an application configures a job. */
-    private const OPTIONS = [
+    public const OPTIONS = [
         'afterCommit',
         'backoff',
         'connection',
@@ -218,7 +218,7 @@ final class JobArguments
      *
      * @return list<string>
      */
-    private static function ignoredOfTraits(object $object): array
+    public static function ignoredOfTraits(object $object): array
     {
         $names = [];
         /** @var class-string $trait */

@@ -135,7 +135,7 @@ final class JobOptions
         $debounce = $this->attribute(Debounce::class);
         if ($debounce) {
             return [
-                'unique' => $this->uniqueKey($group),
+                'unique' => $this->uniqueKey($group, fn() => DebounceId::of($this->job, $this->subject)),
                 'onDuplicate' => 'replace',
                 'delay' => $debounce->seconds,
                 'maxWait' => $debounce->maxWait ?: null,
@@ -148,9 +148,10 @@ final class JobOptions
             : [];
     }
 
-    private function uniqueKey(string $group): string
+    /** @param (\Closure(): string)|null $defaultId for a job without a uniqueId */
+    private function uniqueKey(string $group, ?\Closure $defaultId = null): string
     {
-        $uniqueId = fn() => self::text($this->declared('uniqueId'));
+        $uniqueId = fn() => self::text($this->declared('uniqueId') ?? $defaultId?->__invoke());
 
         return UniqueKey::of($this->job, $this->subject::class, $uniqueId, $group, $this->store);
     }

@@ -6,6 +6,9 @@ declare(strict_types=1);
 namespace JobQueue\Symfony\Transport;
 
 use JobQueue\Internal\Arguments;
+use JobQueue\Shared\ValueDigest;
+use Symfony\Component\DependencyInjection\Exception\ExceptionInterface as ContainerException;
+use Symfony\Component\DependencyInjection\ParameterBag\ContainerBagInterface;
 use Symfony\Component\Mailer\Messenger\SendEmailMessage;
 use Symfony\Component\Messenger\Envelope;
 use Symfony\Component\Messenger\Exception\MessageDecodingFailedException;
@@ -31,8 +34,11 @@ final class PayloadBuilder
     private readonly ?string $format;
 
     /** @param string|null $signedClass the class that $serializer decorates, if it is a SigningSerializer */
-    public function __construct(private readonly SerializerInterface $serializer, ?string $signedClass)
-    {
+    public function __construct(
+        private readonly SerializerInterface $serializer,
+        ?string $signedClass,
+        private readonly ?ContainerBagInterface $parameters,
+    ) {
         $this->format = $serializer instanceof SigningSerializer ? $signedClass : $serializer::class;
     }
 
@@ -55,6 +61,18 @@ final class PayloadBuilder
             'body' => $encoded['body'],
             'headers' => $encoded['headers'] ?? [],
         ];
+    }
+
+    /** Returns a digest of all of the message's properties, also of those that are hidden from operators. */
+    public function digest(object $message): string
+    {
+        try {
+            $secret = $this->parameters?->get('kernel.secret');
+        } catch (ContainerException) {
+            $secret = null; // Since Symfony 7.2, an application needs no secret.
+        }
+
+        return ValueDigest::of($message, is_string($secret) ? $secret : '');
     }
 
     /**

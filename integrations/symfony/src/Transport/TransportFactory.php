@@ -14,6 +14,7 @@ use JobQueue\Symfony\Transport;
 use OpenTelemetry\API\Globals;
 use Psr\Log\LoggerInterface;
 use Psr\Log\NullLogger;
+use Symfony\Component\DependencyInjection\ParameterBag\ContainerBagInterface;
 use Symfony\Component\Messenger\Exception\InvalidArgumentException;
 use Symfony\Component\Messenger\Transport\Serialization\SerializerInterface;
 use Symfony\Component\Messenger\Transport\TransportFactoryInterface;
@@ -57,6 +58,7 @@ final class TransportFactory implements TransportFactoryInterface
         private readonly StoreConnections $connections = new StoreConnections(),
         private readonly ?Fallback $fallback = null,
         ?Holds $holds = null,
+        private readonly ?ContainerBagInterface $parameters = null,
     ) {
         $this->holds = $holds ?? new Holds($connections, $logger);
     }
@@ -193,7 +195,7 @@ final class TransportFactory implements TransportFactoryInterface
             $maxCrashes,
             $sender,
             $serializer,
-            new PayloadBuilder($serializer, $this->signedSerializers[$name] ?? null),
+            new PayloadBuilder($serializer, $this->signedSerializers[$name] ?? null, $this->parameters),
             $this->logger,
             $tracing,
             setsKeepDead: isset($storeOptions['keepDead']) || preg_match('/[?&]keep_dead=/', $dsn->storeDsn()),
