@@ -73,6 +73,16 @@ def test_a_derived_key_depends_on_the_secret_of_the_application(pool):  # rule A
     assert key == f"App\\Run:{with_secret}"
 
 
+def test_a_key_is_derived_without_a_secret_too(pool):  # rule A13
+    assert pool.run(
+        """$bag = new Symfony\\Component\\DependencyInjection\\ParameterBag\\ContainerBag(
+            new Symfony\\Component\\DependencyInjection\\Container());
+        $serializer = new Symfony\\Component\\Messenger\\Transport\\Serialization\\PhpSerializer();
+        $payloads = new JobQueue\\Symfony\\Transport\\PayloadBuilder($serializer, null, $bag);
+        return $payloads->digest(new Run('a')) !== $payloads->digest(new Run('b'))"""
+    )
+
+
 def test_debounce_refuses_an_array_that_contains_itself(pool):  # rule A13
     error = pool.run(
         f"""{DISPATCH}; $list = []; $list[] = &$list;
