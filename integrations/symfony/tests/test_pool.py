@@ -2,9 +2,11 @@
 """What jobqueue:work adds to Messenger: processes, timeouts and crash handling. Also configuration errors."""
 import os
 import signal
+import sqlite3
+from contextlib import closing
 
 import pytest
-from symfony_app import needs_symfony_7, wait_until
+from symfony_app import POOL, STOCK, needs_symfony_7, wait_until
 
 CRASH = "posix_kill(getmypid(), SIGKILL)"
 ENDLESS_QUERY = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i FROM n) SELECT count(*) FROM n"
@@ -335,8 +337,33 @@ def test_an_option_of_messenger_consume_is_accepted(pool, option):
 
 
 @needs_symfony_7("--keepalive")
-def test_keepalive_warns_about_a_transport_that_needs_it(pool):
-    assert 'no effect on "doctrine"' in pool.work_until_empty("doctrine", "--keepalive")
+@pytest.mark.parametrize("worker", [STOCK, POOL])
+def test_keepalive_renews_the_message_of_another_kind_of_transport(make_app, worker):  # rule G13
+    def delivered_at():
+        with closing(sqlite3.connect(app.directory / "messages.db", timeout=60)) as db:
+            return db.execute("SELECT delivered_at FROM messenger_messages").fetchone()[0]
+
+    with make_app(worker) as app:
+        app.send("$this->note('started'); $this->await()", to="doctrine")
+        command = app.work("doctrine", "--keepalive=1", "--limit=1")
+        wait_until(app.notes)
+        for _ in range(2):
+            before = delivered_at()
+            wait_until(lambda before=before: delivered_at() > before)
+        app.proceed()
+        command.output()
+        assert app.events("Handled") == [["doctrine", 0]]
+
+
+@needs_symfony_7("--keepalive")
+def test_a_failed_keepalive_does_not_fail_the_message(pool):  # rule G13
+    pool.env["TEST_PLAIN_DSN"] = "doctrine://messages?redeliver_timeout=0"
+    pool.send("$this->await()", to="plain")
+    worker = pool.work("plain", "--keepalive=1", "--limit=1", "-v")
+    wait_until(lambda: "Keepalive request failed" in worker.log.read_text())
+    pool.proceed()
+    worker.output()
+    assert pool.events("Handled") == [["plain", 0]]
 
 
 def test_queues_is_refused_with_advice(pool):

@@ -28,7 +28,6 @@ use Symfony\Component\Console\Input\InputInterface;
 use Symfony\Component\Console\Input\InputOption;
 use Symfony\Component\Console\Output\OutputInterface;
 use Symfony\Component\Console\Style\SymfonyStyle;
-use Symfony\Component\Messenger\Transport\Receiver\KeepaliveReceiverInterface;
 
 /**
  * `bin/console jobqueue:work`: the counterpart of messenger:consume that handles messages in pools of forked processes.
@@ -94,6 +93,9 @@ final class WorkCommand extends Command implements SignalableCommandInterface
         'ready-file' => ['string', 'A file that exists while the worker accepts messages, for readiness probes'],
     ];
 
+    /** As in messenger:consume. */
+    private const DEFAULT_KEEPALIVE_SECONDS = 5;
+
     private const SHORTCUTS = [
         'limit' => 'l',
         'failure-limit' => 'f',
@@ -147,7 +149,7 @@ final class WorkCommand extends Command implements SignalableCommandInterface
             'keepalive',
             null,
             InputOption::VALUE_OPTIONAL,
-            'Has no effect: a jobqueue transport always keeps its running messages reserved',
+            'Seconds between the keepalives of a transport that is not jobqueue\'s (5 without a value)',
             false,
         );
         $this->addOption('queues', null, $repeatable, 'Not supported: name one transport for each queue');
@@ -178,7 +180,7 @@ final class WorkCommand extends Command implements SignalableCommandInterface
             }
             $input->setOption('processes', $input->getOption('concurrency'));
         }
-        $givenOptions = self::givenReset($input) + self::givenPoolOptions($input);
+        $givenOptions = self::givenReset($input) + self::givenKeepalive($input) + self::givenPoolOptions($input);
 
         $processes = $givenOptions['processes'] ?? 1;
         if ($processes < 1) {
@@ -228,10 +230,6 @@ final class WorkCommand extends Command implements SignalableCommandInterface
         foreach ($this->signals->unsupported() as $signal) {
             $io->getErrorStyle()->warning("Signal $signal of stop_worker_on_signals is not supported. Send SIGTERM.");
         }
-        $pollingPools = array_filter($pools, $this->planner->isPollingPool(...));
-        if ($input->getOption('keepalive') !== false) {
-            $this->warnOfIgnoredKeepalive($io, $pollingPools);
-        }
 
         // A process with open connections cannot safely be forked.
         $this->transports->close();
@@ -257,17 +255,6 @@ final class WorkCommand extends Command implements SignalableCommandInterface
         }
 
         return $this->runToEnd($run, $reload);
-    }
-
-    /** @param array<string, PoolSettings> $pollingPools */
-    private function warnOfIgnoredKeepalive(SymfonyStyle $io, array $pollingPools): void
-    {
-        foreach ($pollingPools as $pool) {
-            $name = $pool->transports[0];
-            if ($this->transports->receiver($name) instanceof KeepaliveReceiverInterface) {
-                $io->getErrorStyle()->warning("--keepalive has no effect on \"$name\". Use messenger:consume for it.");
-            }
-        }
     }
 
     /** @param \Closure(): int $run */
@@ -348,6 +335,15 @@ final class WorkCommand extends Command implements SignalableCommandInterface
                 "--no-reset takes a number of messages, got \"$value\". Name the transports before this option.",
             ),
         };
+    }
+
+    /** @return array{keepalive?: int} */
+    private static function givenKeepalive(InputInterface $input): array
+    {
+        /** @var scalar|null $value */
+        $value = $input->getOption('keepalive');
+
+        return $value === false ? [] : ['keepalive' => (int) ($value ?? self::DEFAULT_KEEPALIVE_SECONDS)];
     }
 
     private static function seconds(string $option, string $duration): float

@@ -30,9 +30,36 @@ final class Poller
     public function handlePollJob(Job $job): mixed
     {
         $this->child->beginJob($job);
-        $this->poll($job);
+        if ($this->settings->keepalive > 0 && function_exists('pcntl_alarm')) {
+            $this->pollWithKeepalive($job);
+        } else {
+            $this->poll($job);
+        }
 
         return null;
+    }
+
+    /** Uses an alarm, as messenger:consume does. Without it, the transport would redeliver a long message. */
+    private function pollWithKeepalive(Job $job): void
+    {
+        pcntl_signal(SIGALRM, function (): void {
+            pcntl_alarm($this->settings->keepalive);
+            try {
+                $this->messenger->keepalive();
+            } catch (\Exception $e) {
+                // The exception would otherwise appear in the handler, and fail its message.
+                $this->logger->warning('Keepalive request failed: {error}', [
+                    'error' => $e->getMessage(),
+                    'exception' => $e,
+                ]);
+            }
+        });
+        pcntl_alarm($this->settings->keepalive);
+        try {
+            $this->poll($job);
+        } finally {
+            pcntl_alarm(0);
+        }
     }
 
     /**

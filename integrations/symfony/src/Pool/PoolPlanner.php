@@ -157,9 +157,4 @@ final class PoolPlanner
     {
         return $this->transports->find($transport)->queue ?? PollStore::NAME;
     }
-
-    public function isPollingPool(PoolSettings $pool): bool
-    {
-        return $this->transports->find($pool->transports[0]) === null;
-    }
 }

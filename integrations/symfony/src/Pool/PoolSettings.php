@@ -46,6 +46,7 @@ final class PoolSettings
         public readonly ?string $bus = null,
         public readonly bool|int $reset = true,
         public readonly int $fetchSize = 1,
+        public readonly int $keepalive = 0,
         public readonly ?bool $preload = null,
         public readonly ?string $readyFile = null,
         public readonly bool $prefetch = true,

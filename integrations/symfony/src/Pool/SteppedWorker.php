@@ -9,6 +9,7 @@ use Psr\Log\LoggerInterface;
 use Symfony\Component\EventDispatcher\EventDispatcherInterface;
 use Symfony\Component\Messenger\Envelope;
 use Symfony\Component\Messenger\MessageBusInterface;
+use Symfony\Component\Messenger\Transport\Receiver\KeepaliveReceiverInterface;
 use Symfony\Component\Messenger\Transport\Receiver\ReceiverInterface;
 use Symfony\Component\Messenger\Worker;
 use Symfony\Component\RateLimiter\RateLimiterFactoryInterface;
@@ -34,6 +35,9 @@ final class SteppedWorker
     private readonly array $inboxes;
     private readonly WorkerBus $bus;
     public readonly IsolatingDispatcher $events;
+
+    /** @var array{ReceiverInterface, Envelope}|null the message that poll() is handling, and its transport */
+    private ?array $polled = null;
 
     /**
      * @param array<string, ReceiverInterface> $transports by name
@@ -87,12 +91,28 @@ final class SteppedWorker
                 $received = true;
                 $beforeMessage($envelope);
                 $this->forgetListenerFailure();
-                yield $envelope;
+                $this->polled = [$transport, $envelope];
+                try {
+                    yield $envelope;
+                } finally {
+                    $this->polled = null;
+                }
             }
         };
         $this->turn(array_map(static fn() => $source, $this->inboxes));
 
         return $received;
+    }
+
+    /**
+     * Tells the transport that poll() is still handling its message. Worker::keepalive() would need an interface on the
+     * Inbox that Symfony 6.4 lacks.
+     */
+    public function keepalive(): void
+    {
+        if ($this->polled && $this->polled[0] instanceof KeepaliveReceiverInterface) {
+            $this->polled[0]->keepalive($this->polled[1], $this->settings->keepalive);
+        }
     }
 
     /** Lets the worker find no message, so that it flushes its batch handlers or dispatches WorkerRunningEvent. */
