@@ -365,7 +365,7 @@ static int do_print_lines(jobq_job *job, int arg)
 
 static int do_print_stdio(jobq_job *job, int arg)
 {
-    (void)arg;
+    do_unresponsive(job, arg);
     printf("line %s\ntail %s", jobq_job_id(job), jobq_job_id(job));
     return JOBQ_OUTCOME_DONE;
 }
@@ -1157,23 +1157,32 @@ static void record_pid(pool *p, pid_t pid)
         p->known[p->known_count++] = pid;
 }
 
-/* Returns the process group of `pid`, or 0 if the process has exited. */
-static pid_t live_process_group(int pid)
+typedef enum { HAS_EXITED, JUST_FORKED, IS_DISPATCHER, IS_CHILD } process_kind;
+
+/* Only the dispatcher ignores SIGTERM. All signals are blocked until a new process has set that. */
+static process_kind kind_of_process(int pid)
 {
-    char path[64], state = 'Z';
-    int group = 0;
+    char path[64], line[256], state = 'Z';
+    unsigned long long blocked = 0, ignored = 0;
     FILE *f;
 
-    snprintf(path, sizeof(path), "/proc/%d/stat", pid);
+    snprintf(path, sizeof(path), "/proc/%d/status", pid);
     if (!(f = fopen(path, "r")))
-        return 0;
-    if (fscanf(f, "%*d (%*[^)]) %c %*d %d", &state, &group) != 2 || state == 'Z')
-        group = 0;
+        return HAS_EXITED;
+    while (fgets(line, sizeof(line), f)) {
+        sscanf(line, "State: %c", &state);
+        sscanf(line, "SigBlk: %llx", &blocked);
+        sscanf(line, "SigIgn: %llx", &ignored);
+    }
     fclose(f);
-    return group;
+    if (state == 'Z')
+        return HAS_EXITED;
+    if (ignored >> (SIGTERM - 1) & 1)
+        return IS_DISPATCHER;
+    return blocked >> (SIGWINCH - 1) & 1 ? JUST_FORKED : IS_CHILD;
 }
 
-/* Lists the dispatcher or the children. Only the dispatcher shares the master's process group.
+/* Lists the dispatcher or the children.
  * Dozens of tests poll this at once, so it must be cheap: scanning all of /proc instead would leave
  * their workers almost no processor time. */
 static size_t find_processes(pool *p, bool want_dispatcher, pid_t *out, size_t max)
@@ -1187,11 +1196,11 @@ static size_t find_processes(pool *p, bool want_dispatcher, pid_t *out, size_t m
     if (!(children = fopen(path, "r")))
         return 0;
     while (fscanf(children, "%d", &pid) == 1) {
-        const pid_t group = live_process_group(pid);
+        const process_kind kind = kind_of_process(pid);
 
-        if (group != 0)
+        if (kind != HAS_EXITED)
             record_pid(p, pid);
-        if (group != 0 && (group == p->pid) == want_dispatcher && n < max)
+        if (kind == (want_dispatcher ? IS_DISPATCHER : IS_CHILD) && n < max)
             out[n++] = pid;
     }
     fclose(children);
@@ -1208,6 +1217,15 @@ pid_t pool_dispatcher(pool *p)
     pid_t pid = 0;
 
     return find_processes(p, /* want_dispatcher */ true, &pid, 1) ? pid : 0;
+}
+
+void pool_kill_all(pool *p)
+{
+    const pid_t dispatcher = pool_dispatcher(p);
+
+    pool_signal(p, SIGSTOP); /* keeps the master from replacing the dispatcher */
+    assert_true(pool_kill(dispatcher));
+    pool_signal(p, SIGKILL);
 }
 
 size_t pool_children(pool *p, pid_t *out, size_t max)

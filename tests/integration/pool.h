@@ -95,7 +95,7 @@ enum {
  *   block_sigurg MS      ignores and blocks SIGURG (the signal for interrupts), then sleeps
  *   stop_worker MS       calls jobq_worker_stop(), then sleeps
  *   print_lines N        prints N lines "<ID i ID>" in fragments, every third also to stderr
- *   print_stdio          prints "line ID" and an unterminated "tail ID" through stdio
+ *   print_stdio MS       sleeps, then prints "line ID" and an unterminated "tail ID" through stdio
  *   print_partial MS     prints an unterminated line, records "printed", then is unresponsive
  *   print_binary N       prints one line of N binary bytes
  *   flood KB             prints lines of 1000 bytes
@@ -151,6 +151,8 @@ int pool_wait(pool *p);
 /* Starts the worker and returns what pool_wait() would. */
 int pool_run(pool *p, const char *options);
 void pool_signal(pool *p, int signal_number);
+/* Kills the master and the dispatcher, as if their machine had failed. Children die with them. */
+void pool_kill_all(pool *p);
 /* Sends SIGTERM and asserts that the worker exits with 0. */
 void pool_stop(pool *p);
 

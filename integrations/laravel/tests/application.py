@@ -65,7 +65,8 @@ class Command(subprocess.Popen):
     def __init__(self, arguments, log, **options):
         self.log = log
         with log.open("w") as out:
-            super().__init__(arguments, stdin=subprocess.DEVNULL, stdout=out, stderr=out, **options)
+            options = {"stdout": out, "stderr": out} | options
+            super().__init__(arguments, stdin=subprocess.DEVNULL, **options)
 
     def status(self):
         return self.wait(DEADLINE_SECONDS)
@@ -163,10 +164,10 @@ class Application:
         """Sets PHP code that runs in a service provider's boot()."""
         (self.storage / "boot.php").write_text(f"<?php {RECORD_EVENTS}{code}")
 
-    def start(self, *arguments):
-        return self.start_php("artisan", *arguments, name=arguments[0])
+    def start(self, *arguments, **streams):
+        return self.start_php("artisan", *arguments, name=arguments[0], **streams)
 
-    def start_php(self, *arguments, name):
+    def start_php(self, *arguments, name, **streams):
         # The file cache depends on the extensions.
         settings = [f"extension={self.extension}", *self.opcache] if self.extension else []
         php = [os.environ.get("TEST_PHP_EXECUTABLE", "php"), *(f"-d{s}" for s in settings)]
@@ -174,7 +175,7 @@ class Application:
         env["PWD"] = str(self.skeleton)
         log = self.storage / f"{len(self.commands)}-{name}.log"
         self.commands.append(
-            Command([*php, *arguments], log, cwd=self.skeleton, env=os.environ | env)
+            Command([*php, *arguments], log, cwd=self.skeleton, env=os.environ | env, **streams)
         )
         return self.commands[-1]
 
@@ -187,9 +188,9 @@ class Application:
         script.write_text(f"<?php\n{code}")
         return self.artisan("script", script)
 
-    def start_worker(self, *options):
+    def start_worker(self, *options, **streams):
         command = "jobqueue:work" if self.worker == POOL else "queue:work"
-        return self.start(command, "--sleep=0.1", *options)
+        return self.start(command, "--sleep=0.1", *options, **streams)
 
     def work(self, *options):
         return self.start_worker("--stop-when-empty", *options).output()

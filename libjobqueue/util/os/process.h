@@ -10,6 +10,7 @@
 #define JOBQ_UTIL_PROCESS_H
 
 #include <pthread.h>
+#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 
@@ -36,6 +37,8 @@ int jobq__process_thread_count(void);
  * Z (zombie), or 0 if it does not exist. Outside Linux, an exited child is Z and all others are
  * S. */
 char jobq__process_state(int id);
+/* Whether the process exists and has not exited. */
+bool jobq__process_is_running(int pid);
 /* Like pthread_create. The thread blocks all Unix signals, so that they reach the application's
  * threads. */
 int jobq__thread_start(pthread_t *thread_out, void *(*run)(void *), void *argument);

@@ -9,6 +9,7 @@
  */
 #include "worker/dispatcher/dispatcher.h"
 
+#include <poll.h>
 #include <signal.h>
 #include <unistd.h>
 
@@ -158,29 +159,33 @@ static master_monitor start_master_monitor(pid_t pid, const int *log_pipes, int6
         .pid = pid, .log_pipes = log_pipes, .check_at_ms = now_ms + MASTER_CHECK_INTERVAL_MS};
 }
 
-static bool is_running(pid_t pid)
+static bool has_process(const jobq__slot *slot)
 {
-    const char state = jobq__process_state(pid);
+    const uint32_t state = atomic_load(&slot->state);
 
-    return state && state != 'Z' && state != 'X';
+    return state == JOBQ__SLOT_LIVE || state == JOBQ__SLOT_STARTING;
 }
 
-/* Does the dead master's work: marks the children that have exited as dead, and kills the
- * subprocesses of their unfinished jobs. Only a parent can read an exit status, so SIGKILL is
- * assumed. */
+/* Kills the children's process groups, as the master does after a child's crash. With a master
+ * thread, the group is that of the whole command, and is left alone. */
+static void kill_subprocesses(const jobq__engine *engine)
+{
+    for (size_t i = 0; i < engine->child_count; i++) {
+        const jobq__slot *slot = engine->children[i].slot;
+        const pid_t pid = atomic_load(&slot->pid);
+
+        if (has_process(slot) && pid > 1 && pid != engine->worker->master_pid)
+            kill(-pid, SIGKILL);
+    }
+}
+
+/* Only a parent can read an exit status, so SIGKILL is assumed. */
 static void mark_dead_children(jobq__engine *engine)
 {
     for (size_t i = 0; i < engine->child_count; i++) {
         jobq__slot *slot = engine->children[i].slot;
-        const uint32_t state = atomic_load(&slot->state);
-        const pid_t pid = atomic_load(&slot->pid);
 
-        if ((state == JOBQ__SLOT_LIVE || state == JOBQ__SLOT_STARTING) && !is_running(pid)) {
-            /* With a master thread, the group is that of the whole command. */
-            const bool has_own_group = pid > 1 && pid != engine->worker->master_pid;
-
-            if (has_own_group && (atomic_load(&slot->interrupted) || jobq__slot_running(slot)))
-                kill(-pid, SIGKILL);
+        if (has_process(slot) && !jobq__process_is_running(atomic_load(&slot->pid))) {
             atomic_store(&slot->wait_status, SIGKILL);
             atomic_store(&slot->state, JOBQ__SLOT_DEAD);
         }
@@ -205,7 +210,11 @@ static void check_master(master_monitor *master, jobq__engine *engine)
         mark_dead_children(engine);
     } else if (getppid() == master->pid) {
         master->check_at_ms = engine->now_ms + MASTER_CHECK_INTERVAL_MS;
+        /* Ctrl-Z does not reach this process group. The master ends the pause when it resumes. */
+        if (jobq__process_state(master->pid) == 'T')
+            jobq__control_block_set_paused(engine->control_block, JOBQ__PAUSED_SUSPENDED, true);
     } else {
+        kill_subprocesses(engine);
         master->died = true;
         master->exit_at_ms = engine->now_ms + EXIT_TIMEOUT_MS;
         stop_worker(engine, master->log_pipes);
@@ -331,7 +340,8 @@ static void dispatch_to_children(jobq__engine *engine)
     jobq__write_ahead_clear_requests(engine);
     engine->input.deadlines.children_at_ms = 0;
 
-    if (is_assigning(&engine->input) && !jobq__outage_is_backing_off(engine)) {
+    if (is_assigning(&engine->input) && !jobq__outage_is_backing_off(engine) &&
+        !jobq__logger_is_backed_up(engine->logger, engine->now_ms)) {
         jobq__assign_jobs(engine);
         jobq__demand_refresh(engine);
     }
@@ -413,21 +423,37 @@ static bool run_iteration(dispatcher_state *dispatcher)
     if (actions.finished || (master->died && engine->now_ms >= master->exit_at_ms))
         return true;
     jobq__logger_tick(engine->logger, engine->now_ms);
+    if (jobq__logger_awaits_reader(engine->logger, engine->now_ms))
+        actions.wait_ms = jobq__min(actions.wait_ms, JOBQ__LOG_RETRY_MS);
     /* Once the master is dead, wakeup_or_death_fd is always readable, and so cannot be used. */
     if (actions.wait_ms != 0)
         wait_for_work(engine, &actions, seen, master->died ? -1 : dispatcher->wakeup_or_death_fd);
     return false;
 }
 
-static void finish(jobq__engine *engine)
+static void finish_log(dispatcher_state *dispatcher)
 {
+    jobq__engine *engine = dispatcher->engine;
+
+    while (!jobq__logger_finish(engine->logger)) {
+        poll(NULL, 0, JOBQ__LOG_RETRY_MS);
+        engine->now_ms = jobq__clock_mono_ms();
+        jobq__engine_extend_watchdog(engine, /* wait_ms */ 0);
+        check_master(&dispatcher->master, engine);
+    }
+    jobq__logger_free(engine->logger);
+}
+
+static void finish(dispatcher_state *dispatcher)
+{
+    jobq__engine *engine = dispatcher->engine;
     jobq__control_block *control_block = engine->control_block;
 
     jobq__event_queue_deliver(engine);
     jobq__engine_deregister(engine, /* flush_metrics */ true);
     jobq__store_disconnect(engine->store);
-    jobq__logger_free(engine->logger); /* flushes the log */
     jobq__ready_set(engine->worker, false);
+    finish_log(dispatcher);
     atomic_store(&control_block->dispatcher_done, 1);
     for (size_t i = 0; i < engine->child_count; i++) {
         atomic_store(&engine->children[i].slot->exit_requested, 1);
@@ -441,6 +467,10 @@ _Noreturn void jobq__dispatcher_main(jobq_worker *worker, bool restarted,
 {
     dispatcher_state dispatcher = {0};
 
+    /* A process manager may kill the master's whole group, and this process must then clean up.
+     * On other systems, each child kills its own group. */
+    if (JOBQ__LINUX)
+        setpgid(0, 0);
     dispatcher.engine = set_up(worker, restarted, log_pipes);
     dispatcher.master =
         start_master_monitor(worker->master_pid, log_pipes, dispatcher.engine->now_ms);
@@ -448,6 +478,6 @@ _Noreturn void jobq__dispatcher_main(jobq_worker *worker, bool restarted,
         jobq__os_readable_or_exit_fd(worker->shared.dispatcher_wakeup[0], worker->master_pid);
     while (!run_iteration(&dispatcher))
         ;
-    finish(dispatcher.engine);
+    finish(&dispatcher);
     _exit(0);
 }

@@ -212,6 +212,8 @@ static void refresh_input(struct jobq__inline *state)
     jobq__inline_handle_signals(state);
     engine->now_ms = jobq__clock_mono_ms();
     stop_if_over_memory_limit(state);
+    jobq__control_block_set_paused(engine->control_block, JOBQ__PAUSED_FOR_LOG,
+                                   jobq__logger_is_backed_up(engine->logger, engine->now_ms));
     jobq__control_end_expired_pauses(engine);
     jobq__engine_update_input(engine);
     update_demand(&engine->input, &engine->worker->loop);
@@ -228,6 +230,9 @@ static void wait_for_work(struct jobq__inline *state, const jobq__actions *actio
     wait_ms = jobq__loop_wait_ms(engine->worker, engine->now_ms, wait_ms);
 
     jobq__logger_tick(engine->logger, engine->now_ms);
+    if (jobq__logger_awaits_reader(engine->logger, engine->now_ms) ||
+        (atomic_load(&engine->control_block->paused) & JOBQ__PAUSED_FOR_LOG))
+        wait_ms = jobq__min(wait_ms, JOBQ__LOG_RETRY_MS);
     if (wait_ms == 0)
         return;
     engine->worker->loop.looping_emitted = false; /* emit `looping` again after the sleep */
@@ -479,6 +484,17 @@ static int run_next_result(const jobq__engine *engine, int code)
     return code;
 }
 
+/* Waits for the log's reader, but not beyond `drain`. */
+static void finish_log(struct jobq__inline *state)
+{
+    while (!jobq__logger_finish(state->engine->logger)) {
+        wait_for_job_or_signal(state->engine, /* on_store */ false, JOBQ__LOG_RETRY_MS);
+        jobq__inline_handle_signals(state);
+        if (state->timer.stop_at_ms && jobq__clock_mono_ms() >= state->timer.stop_at_ms)
+            return;
+    }
+}
+
 int jobq__inline_finish(jobq_worker *worker)
 {
     struct jobq__inline *state = worker->inline_state;
@@ -501,6 +517,7 @@ int jobq__inline_finish(jobq_worker *worker)
     jobq__logger_tick(engine->logger, jobq__clock_mono_ms());
     jobq__logger_stopping(engine->logger, worker->stop_message,
                           atomic_load(&control_block->jobs_run), code);
+    finish_log(state);
     if (engine->control->single_job)
         code = run_next_result(engine, code);
     jobq__stdio_guard_free(&worker->stdio);

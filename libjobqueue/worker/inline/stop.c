@@ -68,8 +68,8 @@ void jobq__inline_handle_signals(struct jobq__inline *state)
         if (signal_number == SIGUSR1)
             log_status(state);
         else if (signal_number == SIGUSR2 || signal_number == SIGCONT)
-            atomic_store(&state->engine->control_block->paused,
-                         signal_number == SIGUSR2 ? JOBQ__PAUSED_BY_SIGNAL : 0);
+            jobq__control_block_set_paused(state->engine->control_block, JOBQ__PAUSED_BY_SIGNAL,
+                                           signal_number == SIGUSR2);
         else if (signal_number == SIGTERM || signal_number == SIGINT || signal_number == SIGQUIT ||
                  signal_number == SIGHUP)
             request_stop(state, signal_number);

@@ -42,6 +42,15 @@ bool jobq__control_block_stop_by_signal(jobq__control_block *control_block, int 
     return earlier == 0;
 }
 
+bool jobq__control_block_set_paused(jobq__control_block *control_block, uint32_t cause, bool paused)
+{
+    jobq__atomic_u32 *causes = &control_block->paused;
+    const uint32_t before =
+        paused ? atomic_fetch_or(causes, cause) : atomic_fetch_and(causes, ~cause);
+
+    return ((before & cause) != 0) != paused;
+}
+
 void jobq__control_block_begin_recycle(jobq__control_block *control_block)
 {
     atomic_store(&control_block->should_recycle, 1);

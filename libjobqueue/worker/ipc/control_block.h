@@ -22,8 +22,10 @@ enum {
 
 /* The causes of a pause of the whole worker. */
 enum {
-    JOBQ__PAUSED_BY_SIGNAL = 1,  /* from SIGUSR2 until SIGCONT */
-    JOBQ__PAUSED_FOR_RECYCLE = 2 /* the pool is about to be recycled */
+    JOBQ__PAUSED_BY_SIGNAL = 1,   /* from SIGUSR2 until SIGCONT */
+    JOBQ__PAUSED_FOR_RECYCLE = 2, /* the pool is about to be recycled */
+    JOBQ__PAUSED_FOR_LOG = 4,     /* the log's reader is behind */
+    JOBQ__PAUSED_SUSPENDED = 8    /* the master is suspended, as by Ctrl-Z */
 };
 
 /* Why a worker stops, with the message for its log. The first reason that is set is kept. */
@@ -165,6 +167,9 @@ bool jobq__control_block_stop(jobq__control_block *control_block, uint32_t level
  * later TERM or INT interrupts the running handlers. */
 bool jobq__control_block_stop_by_signal(jobq__control_block *control_block, int signal_number,
                                         bool may_force);
+/* Begins or ends the pause with a JOBQ__PAUSED_* cause. Returns whether that is a change. */
+bool jobq__control_block_set_paused(jobq__control_block *control_block, uint32_t cause,
+                                    bool paused);
 /* Begins to recycle the pool: it starts no more jobs, and exits when the running ones have
  * ended. */
 void jobq__control_block_begin_recycle(jobq__control_block *control_block);

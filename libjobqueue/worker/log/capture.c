@@ -18,7 +18,7 @@
  * and end in between, and step 4 would split the line.
  *
  * While the reader of an output is behind, the pipes that feed it are not read, which slows their
- * writers down. If that reader makes no progress for a second, lines are dropped instead.
+ * writers down. If that reader stalls, lines are dropped instead (output.h).
  */
 #include "worker/log/capture.h"
 
@@ -75,6 +75,7 @@ struct jobq__capture {
     size_t count;               /* of `streams`, including unused entries */
     uint64_t next_sequence;     /* numbers the streams in the order of their creation */
     bool has_deferred;          /* a job's result line is held back until its output is read */
+    bool is_finishing;          /* the worker's processes have exited */
     bool warned;                /* a failure to create pipes has been logged */
 
     size_t chunk_size; /* bytes per read; fewer for a JSON log, which enlarges each line */
@@ -443,10 +444,14 @@ static bool has_backlog(const jobq__capture *capture)
     return false;
 }
 
-/* Returns how long to leave the stream unread because its output is congested, or 0. */
-static int64_t read_delay_ms(const pipe_stream *stream, int64_t now_ms)
+/* Returns how long to leave the stream unread because its output is full, or 0. What the worker's
+ * processes have left in their pipes is limited, so the buffer takes it all. */
+static int64_t read_delay_ms(const jobq__capture *capture, const pipe_stream *stream,
+                             int64_t now_ms)
 {
-    return stream->fd < 0 ? 0 : jobq__output_wait_ms(output_of(stream), now_ms);
+    const bool is_leftover = capture->is_finishing && (stream->backlog || is_dispatcher(stream));
+
+    return stream->fd < 0 || is_leftover ? 0 : jobq__output_wait_ms(output_of(stream), now_ms);
 }
 
 static void forward_deferred(jobq__capture *capture, int64_t now_ms)
@@ -461,7 +466,7 @@ static void forward_deferred(jobq__capture *capture, int64_t now_ms)
 
         if (stream->fd < 0 || stream->deferred.n == 0)
             continue;
-        if (read_delay_ms(stream, now_ms) > 0) {
+        if (read_delay_ms(capture, stream, now_ms) > 0) {
             has_deferred = true;
             continue;
         }
@@ -488,7 +493,7 @@ static int64_t prepare_polls(jobq__capture *capture, const int fds[2], int64_t n
         capture->polls[i] = (struct pollfd){.fd = fds[i], .events = POLLIN};
     for (size_t i = 0; i < capture->count; i++) {
         pipe_stream *stream = &capture->streams[i];
-        const int64_t delay_ms = read_delay_ms(stream, now_ms);
+        const int64_t delay_ms = read_delay_ms(capture, stream, now_ms);
         const bool may_read = delay_ms == 0 && stream->deferred.n == 0;
 
         capture->polls[CALLER_FDS + i] =
@@ -571,6 +576,7 @@ void jobq__capture_finish(jobq__capture *capture)
     const int64_t end_ms = jobq__clock_mono_ms() + FINISH_TIMEOUT_MS;
     bool received = true;
 
+    capture->is_finishing = true;
     measure_backlog_and_end_lines(capture);
     while (jobq__clock_mono_ms() < end_ms &&
            (received || capture->has_deferred || has_backlog(capture)))

@@ -34,7 +34,7 @@ void jobq__capture_process_exited(jobq__capture *capture, pid_t pid);
 
 /* Forwards output until one of `fds` is readable or until_ms is reached. Polls at least once. */
 void jobq__capture_wait(jobq__capture *capture, const int fds[2], int64_t until_ms);
-/* Forwards the remaining output at shutdown, with a timeout. */
+/* Moves the remaining output to the logger at shutdown, and closes the pipes. */
 void jobq__capture_finish(jobq__capture *capture);
 
 #endif

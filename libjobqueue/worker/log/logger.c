@@ -176,7 +176,7 @@ void jobq__logger_ended(jobq__logger *logger, const jobq__delivery *delivery, jo
         return;
     /* In a burst of failures, stack traces must not crowd out the lines of later jobs. */
     attempt.with_trace = job_error && kind->is_problem && outcome != JOBQ_OUTCOME_STOPPED &&
-                         !is_framework_log(logger) && !jobq__output_is_congested(&logger->to.out);
+                         !is_framework_log(logger) && !jobq__output_is_full(&logger->to.out);
     mark_important(logger);
     logger->formatter->ended(logger, &attempt);
     write_line(logger, output_or_stderr(logger));
@@ -222,6 +222,37 @@ void jobq__logger_tick(jobq__logger *logger, int64_t mono_ms)
     if (mono_ms - logger->window_start_ms >= WINDOW_MS)
         end_window(logger, mono_ms);
     jobq__destinations_flush(&logger->to, mono_ms);
+}
+
+/* ---- a slow reader --------------------------------------------------------------------------- */
+
+static bool is_any_output(const jobq__logger *logger,
+                          bool (*test)(const jobq__output *out, int64_t mono_ms), int64_t mono_ms)
+{
+    return logger && (test(&logger->to.out, mono_ms) || test(&logger->to.err, mono_ms) ||
+                      test(&logger->to.children, mono_ms));
+}
+
+bool jobq__logger_awaits_reader(const jobq__logger *logger, int64_t mono_ms)
+{
+    return is_any_output(logger, jobq__output_awaits_reader, mono_ms);
+}
+
+bool jobq__logger_is_backed_up(const jobq__logger *logger, int64_t mono_ms)
+{
+    return is_any_output(logger, jobq__output_is_backed_up, mono_ms);
+}
+
+bool jobq__logger_finish(jobq__logger *logger)
+{
+    const int64_t mono_ms = jobq__clock_mono_ms();
+
+    if (!logger)
+        return true;
+    end_window(logger, mono_ms);
+    jobq__destinations_flush(&logger->to, mono_ms);
+    return !jobq__logger_awaits_reader(logger, mono_ms) ||
+           atomic_load(&logger->worker->shared.control_block->stop) == JOBQ__SHUTDOWN_HARD;
 }
 
 /* ---- opening and closing --------------------------------------------------------------------- */

@@ -26,6 +26,18 @@ void jobq__logger_tick(jobq__logger *logger, int64_t mono_ms);
 /* Whether the log is in JSON. What handlers print to stdout must then be wrapped in JSON too. */
 bool jobq__logger_is_json(const jobq__logger *logger);
 
+/* ---- a slow reader (rule G18) ---------------------------------------------------------------- */
+
+enum { JOBQ__LOG_RETRY_MS = 10 }; /* between attempts to write, unless the caller polls */
+
+/* Whether buffered lines wait for a reader that has not stalled. */
+bool jobq__logger_awaits_reader(const jobq__logger *logger, int64_t mono_ms);
+/* Whether the reader is so far behind that no job may start. */
+bool jobq__logger_is_backed_up(const jobq__logger *logger, int64_t mono_ms);
+/* Logs the last summary and writes what it can. Returns false if the caller must wait for the
+ * reader and call again, which a hard stop does not. */
+bool jobq__logger_finish(jobq__logger *logger);
+
 /* ---- lines about jobs ------------------------------------------------------------------------ */
 
 /* Logs that a job has started. */

@@ -23,10 +23,11 @@
 #include "util/str.h"
 
 enum {
-    PENDING_MAX = 256 * 1024, /* the size limit of the buffer */
-    /* The limit for lines from other processes, which leaves space for the worker's own. */
-    FORWARD_MAX = PENDING_MAX / 2,
-    MAX_STALL_MS = 1000, /* how long a reader that makes no progress may block children */
+    FULL_BYTES = 128 * 1024,
+    /* Without a reader, the worker's own lines are kept up to this size, and so outlast others. */
+    OWN_LINES_MAX = 2 * FULL_BYTES,
+    MAX_STALL_MS = 30000, /* how long a reader that makes no progress may hold up the worker */
+    BURST_MS = 100,       /* a fast reader empties a full buffer within this time */
     ROTATION_CHECK_MS = 1000,
     CLOSE_WAIT_MS = 200
 };
@@ -154,6 +155,7 @@ static void consume_written(jobq__output *out, size_t n)
     out->is_midline = out->pending.p[out->written - 1] != '\n';
     if (pending_bytes(out) == 0) {
         out->written = 0;
+        out->full_since_ms = 0;
         jobq__buf_reset(&out->pending);
     }
 }
@@ -175,6 +177,7 @@ static void flush_to_callback(jobq__output *out)
     size_t left = lines.n;
 
     memset(&out->pending, 0, sizeof(out->pending));
+    out->full_since_ms = 0;
     while (left > 0) {
         const char *end = memchr(p, '\n', left);
 
@@ -187,15 +190,18 @@ static void flush_to_callback(jobq__output *out)
     jobq__buf_free(&lines);
 }
 
-/* Writes until the buffer is empty, a write fails, or the descriptor stays full for wait_ms. */
-static void write_while_ready(jobq__output *out, int wait_ms)
+/* Writes until the buffer is empty, a write fails, or the descriptor is full after max_wait_ms. */
+static void write_while_ready(jobq__output *out, int max_wait_ms)
 {
+    const int64_t end_ms = max_wait_ms ? jobq__clock_mono_ms() + max_wait_ms : 0;
     struct pollfd p = {.fd = out->fd, .events = POLLOUT};
 
     while (pending_bytes(out) > 0) {
+        const int wait_ms = end_ms ? (int)(end_ms - jobq__clock_mono_ms()) : 0;
         ssize_t n;
 
-        if (poll(&p, 1, wait_ms) <= 0 || !(p.revents & (POLLOUT | POLLERR | POLLHUP | POLLNVAL)))
+        if (poll(&p, 1, wait_ms > 0 ? wait_ms : 0) <= 0 ||
+            !(p.revents & (POLLOUT | POLLERR | POLLHUP | POLLNVAL)))
             return;
         n = write_without_sigpipe(out->fd, out->pending.p + out->written, next_write_size(out));
         if (n < 0 && (errno == EINTR || errno == EAGAIN))
@@ -238,7 +244,7 @@ static void write_pending(jobq__output *out, int wait_ms)
 
 static void report_drops(jobq__output *out)
 {
-    if (out->dropped == 0 || pending_bytes(out) > PENDING_MAX / 2)
+    if (out->dropped == 0 || pending_bytes(out) > FULL_BYTES)
         return;
     if (out->format_dropped)
         out->format_dropped(out->format_user_data, &out->pending, out->dropped);
@@ -257,17 +263,30 @@ static bool prepare_append(jobq__output *out, size_t n)
         out->last_progress_ms = jobq__clock_mono_ms();
     report_drops(out);
     compact_buffer(out);
+    if (!out->full_since_ms && pending_bytes(out) + n > FULL_BYTES)
+        out->full_since_ms = jobq__clock_mono_ms();
     if (jobq__buf_reserve(&out->pending, n))
         return true;
     out->pending.failed = false; /* the flag would make all later appends fail too */
     return false;
 }
 
+/* Tries to write first, so that a burst of lines is not mistaken for a slow reader. */
+static bool exceeds(jobq__output *out, size_t max_bytes)
+{
+    if (pending_bytes(out) > max_bytes && !out->callback)
+        write_pending(out, /* wait_ms */ 0);
+    return pending_bytes(out) > max_bytes;
+}
+
+static bool must_drop(jobq__output *out, size_t max_bytes)
+{
+    return exceeds(out, max_bytes) && !jobq__output_awaits_reader(out, jobq__clock_mono_ms());
+}
+
 void jobq__output_line(jobq__output *out, const char *text, size_t n)
 {
-    if (pending_bytes(out) + n + 1 > PENDING_MAX && !out->callback)
-        write_pending(out, /* wait_ms */ 0);
-    if (pending_bytes(out) + n + 1 > PENDING_MAX || !prepare_append(out, n + 1)) {
+    if (must_drop(out, OWN_LINES_MAX) || !prepare_append(out, n + 1)) {
         out->dropped++;
         return;
     }
@@ -277,7 +296,7 @@ void jobq__output_line(jobq__output *out, const char *text, size_t n)
 
 void jobq__output_forward(jobq__output *out, const char *lines, size_t n)
 {
-    if (pending_bytes(out) > FORWARD_MAX || !prepare_append(out, n)) {
+    if (must_drop(out, FULL_BYTES) || !prepare_append(out, n)) {
         out->dropped += count_lines(lines, n);
         return;
     }
@@ -288,7 +307,7 @@ int64_t jobq__output_wait_ms(const jobq__output *out, int64_t mono_ms)
 {
     const int64_t wait_ms = out->last_progress_ms + MAX_STALL_MS - mono_ms;
 
-    return pending_bytes(out) <= FORWARD_MAX || out->is_broken || wait_ms < 0 ? 0 : wait_ms;
+    return pending_bytes(out) <= FULL_BYTES || out->is_broken || wait_ms < 0 ? 0 : wait_ms;
 }
 
 bool jobq__output_is_pending(const jobq__output *out)
@@ -296,16 +315,26 @@ bool jobq__output_is_pending(const jobq__output *out)
     return pending_bytes(out) > 0 && !out->is_broken;
 }
 
-/* Tries to write first, so that a burst of lines is not mistaken for a slow reader. */
-bool jobq__output_is_congested(jobq__output *out)
+bool jobq__output_is_full(jobq__output *out)
 {
-    if (pending_bytes(out) > FORWARD_MAX && !out->callback)
-        write_pending(out, /* wait_ms */ 0);
-    return pending_bytes(out) > FORWARD_MAX;
+    return exceeds(out, FULL_BYTES);
+}
+
+bool jobq__output_awaits_reader(const jobq__output *out, int64_t mono_ms)
+{
+    return jobq__output_is_pending(out) &&
+           (out->is_relay || mono_ms < out->last_progress_ms + MAX_STALL_MS);
+}
+
+bool jobq__output_is_backed_up(const jobq__output *out, int64_t mono_ms)
+{
+    return out->full_since_ms && mono_ms >= out->full_since_ms + BURST_MS &&
+           jobq__output_awaits_reader(out, mono_ms);
 }
 
 void jobq__output_flush(jobq__output *out, int64_t mono_ms)
 {
+    report_drops(out);
     if (pending_bytes(out) == 0)
         return;
     if (out->callback) {
@@ -357,9 +386,7 @@ static void redirect_to_pipe(jobq__output *out, jobq__output *direct, int fd)
 {
     *direct = *out;
     jobq__output_init(out, fd);
-    /* A full buffer drops lines. The notice about that keeps its format. */
-    out->format_dropped = direct->format_dropped;
-    out->format_user_data = direct->format_user_data;
+    out->is_relay = true;
 }
 
 void jobq__destinations_relay(jobq__destinations *to, const int log_pipes[JOBQ__PIPE_ENDS])
@@ -385,7 +412,6 @@ static void restore_direct_output(jobq__output *out, const jobq__output *direct,
     ssize_t n;
 
     *out = *direct;
-    out->dropped = relayed.dropped;
     while ((n = read(fd, bytes, sizeof(bytes))) > 0)
         jobq__output_forward(out, bytes, (size_t)n);
     jobq__output_forward(out, relayed.pending.p + relayed.written,

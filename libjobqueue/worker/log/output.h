@@ -3,9 +3,10 @@
  * Writes the worker's log lines to a descriptor, a file or a callback without blocking, so that a
  * slow reader, a broken pipe or a full disk cannot stop the worker.
  *
- * Lines are appended to a bounded buffer, which the caller flushes regularly. Lines that do not fit
- * are dropped, and a later line says how many. The descriptor's flags are left unchanged. `mono_ms`
- * is the current time on the monotonic clock.
+ * Lines are appended to a buffer, which the caller flushes regularly. While it is full, the caller
+ * must hold back whatever produces lines. Lines are dropped only if the reader is also gone or has
+ * stalled, and a later line says how many. The descriptor's flags are left unchanged. `mono_ms` is
+ * the current time on the monotonic clock.
  */
 #ifndef JOBQ_WORKER_LOG_OUTPUT_H
 #define JOBQ_WORKER_LOG_OUTPUT_H
@@ -20,14 +21,16 @@ typedef struct jobq__output {
     jobq__buf pending;        /* complete lines */
     size_t written;           /* bytes of `pending` already written */
     int64_t last_progress_ms; /* time of the last write, or when the buffer became non-empty */
+    int64_t full_since_ms;    /* when it first was full after being empty, or 0 */
 
     /* The destination. `path` names a log file, which is reopened after rotation. It is NULL if the
      * caller has supplied the descriptor. */
     const char *path;
     jobq__fd_identity identity;
     int fd;
-    bool is_file; /* a regular file, so writes may exceed PIPE_BUF */
-    bool shared;  /* other workers write to it too, so a pipe is locked during each line */
+    bool is_file;  /* a regular file, so writes may exceed PIPE_BUF */
+    bool shared;   /* other workers write to it too, so a pipe is locked during each line */
+    bool is_relay; /* the reader is the master, which decides when to stop waiting */
     /* If set, this callback receives the lines instead of `fd`. */
     jobq_line_function callback;
     void *user_data;
@@ -48,7 +51,7 @@ typedef struct jobq__output {
 void jobq__output_init(jobq__output *out, int fd);
 void jobq__output_init_callback(jobq__output *out, jobq_line_function callback, void *user_data);
 int jobq__output_open(jobq__output *out, const char *path); /* returns 0 or an error code */
-/* Flushes, waiting briefly for a slow reader, and frees the writer's resources. */
+/* Flushes, waiting only briefly for a slow reader, and frees the writer's resources. */
 void jobq__output_close(jobq__output *out);
 
 /* ---- writing --------------------------------------------------------------------------------- */
@@ -63,16 +66,18 @@ bool jobq__output_is_pending(const jobq__output *out);
 
 /* ---- forwarding and backpressure ------------------------------------------------------------- */
 
-/* Appends complete lines that another process, such as a child, has printed. They are dropped if
- * the buffer is over half full, which keeps room for this process's own lines. To avoid that, check
- * jobq__output_wait_ms first. */
+/* Appends complete lines that another process, such as a child, has printed. Check
+ * jobq__output_wait_ms before reading them. */
 void jobq__output_forward(jobq__output *out, const char *lines, size_t n);
 /* Returns how long to hold back forwarded lines, so that the reader can catch up. Returns 0 if
  * there is space, and also if waiting is pointless because the reader is gone or has stalled. */
 int64_t jobq__output_wait_ms(const jobq__output *out, int64_t mono_ms);
-/* Returns whether more than half of the buffer is in use. If so, it first tries to make room by
- * writing, without blocking. */
-bool jobq__output_is_congested(jobq__output *out);
+/* Returns whether the buffer is full, after trying to make room by writing without blocking. */
+bool jobq__output_is_full(jobq__output *out);
+/* Whether there are bytes to write, and the reader is neither gone nor has stalled. */
+bool jobq__output_awaits_reader(const jobq__output *out, int64_t mono_ms);
+/* Whether that is so, and the buffer has not emptied since it was full a moment ago. */
+bool jobq__output_is_backed_up(const jobq__output *out, int64_t mono_ms);
 
 /* ---- a worker's three outputs ---------------------------------------------------------------- */
 

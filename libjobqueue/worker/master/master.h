@@ -53,6 +53,8 @@ typedef struct {
     /* Stopping (shutdown.c and signal_actions.c): */
     int64_t stopping_since_ms; /* when the shutdown timeout began to run; 0 = not yet */
     int64_t exit_requested_ms; /* when all children were told to exit; 0 = not yet */
+    int64_t log_backed_up_ms;  /* when the log's reader was last seen to be behind */
+    bool has_logged_end;       /* only the log's reader is still awaited */
     /* How often each stop signal has arrived directly, and through the supervisor. */
     uint32_t direct_stop_signals[JOBQ__STOP_SIGNAL_LIMIT];
     uint32_t relayed_stop_signals[JOBQ__STOP_SIGNAL_LIMIT];
@@ -123,7 +125,7 @@ static inline jobq__slot *jobq__master_slot(const jobq__master *master, uint32_t
 void jobq__master_wake_dispatcher(const jobq__master *master);
 /* Begins or escalates a shutdown. `level` is a JOBQ__SHUTDOWN_*, and `reason` a JOBQ__STOP_*. */
 void jobq__master_stop(jobq__master *master, uint32_t level, uint32_t reason);
-/* Begins or ends the pause with a JOBQ__PAUSED_* cause. Returns whether that is a change. */
+/* Like jobq__control_block_set_paused, and wakes the other processes. */
 bool jobq__master_set_paused(jobq__master *master, uint32_t cause, bool paused);
 void jobq__master_kill_child(jobq__master *master, uint32_t i);
 bool jobq__master_has_children(const jobq__master *master);

@@ -21,12 +21,7 @@ void jobq__master_stop(jobq__master *master, uint32_t level, uint32_t reason)
 
 bool jobq__master_set_paused(jobq__master *master, uint32_t cause, bool paused)
 {
-    jobq__atomic_u32 *causes = &master->control_block->paused;
-    const uint32_t before =
-        paused ? atomic_fetch_or(causes, cause) : atomic_fetch_and(causes, ~cause);
-    const bool was_paused = (before & cause) != 0;
-
-    if (was_paused == paused)
+    if (!jobq__control_block_set_paused(master->control_block, cause, paused))
         return false;
     for (uint32_t i = 0; i < master->control_block->slot_count; i++)
         if (master->children[i].pid)

@@ -64,15 +64,18 @@ static int64_t earlier_event_ms(int64_t a_ms, int64_t b_ms)
 }
 
 /* Kills a child that takes too long to exit. The application's exit handlers and threads can block,
- * and the child's slot is needed for a replacement. */
+ * and the child's slot is needed for a replacement. The time starts again while the child may be
+ * blocked by the log's reader. */
 static void limit_child_exit_time(jobq__master *master, uint32_t i)
 {
     const int64_t began_exit_ms = atomic_load(&jobq__master_slot(master, i)->exiting_since_ms);
-    const int64_t since_ms = earlier_event_ms(began_exit_ms, master->exit_requested_ms);
+    int64_t since_ms = earlier_event_ms(began_exit_ms, master->exit_requested_ms);
 
     if (!since_ms || !master->children[i].pid || master->children[i].killed ||
         master->worker->master_thread)
         return;
+    if (atomic_load(&master->control_block->stop) != JOBQ__SHUTDOWN_HARD)
+        since_ms = jobq__max(since_ms, master->log_backed_up_ms);
     jobq__master_wake_by(master, since_ms + exit_timeout_ms(master));
     if (master->now_ms < since_ms + exit_timeout_ms(master))
         return;

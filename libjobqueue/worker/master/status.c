@@ -106,6 +106,8 @@ static const char *describe_readiness(const jobq__control_block *control_block)
         return "stopping";
     if (atomic_load(&control_block->paused) & JOBQ__PAUSED_BY_SIGNAL)
         return "paused by USR2";
+    if (atomic_load(&control_block->paused) & JOBQ__PAUSED_FOR_LOG)
+        return "paused until its output has been read";
     if (atomic_load(&control_block->paused))
         return "paused for recycling";
     if (children_cannot_start_jobs(control_block))

@@ -151,7 +151,7 @@ static void test_hook_runs_after_rescue(void **state)
 
     pool_start(p, "processes=1 lease=1");
     wait_until(pool_ledger_count(p, "begin") == 1);
-    kill(-p->pid, SIGKILL); /* master and dispatcher at once; children die with them */
+    pool_kill_all(p);
     pool_wait(p);
     assert_int_equal(pool_ledger_count(p, "hook"), 0);
     pool_start(p, "processes=2 lease=1");
@@ -169,7 +169,7 @@ static void test_hook_reruns_after_worker_crash(void **state)
 
     pool_start(p, "processes=1 lease=1");
     wait_until(pool_ledger_count(p, "hook ") == 1);
-    kill(-p->pid, SIGKILL);
+    pool_kill_all(p);
     pool_wait(p);
     pool_start(p, "processes=1 lease=1");
     wait_until(pool_ledger_count(p, "hook ") == 2);

@@ -126,7 +126,7 @@ static void test_killed_worker_leaks_no_slot(void **state)
     pool_push_many(&f->first, "wait_for_gate", 0, "group=a backoff=0", 2);
     pool_start(&f->first, "lease=1");
     wait_until(pool_ledger_count(&f->first, "begin ") == 1);
-    assert_int_equal(kill(-f->first.pid, SIGKILL), 0);
+    pool_kill_all(&f->first);
     pool_wait(&f->first);
     wait_until(pool_all_exited(&f->first));
     pool_open_gate(&f->first);

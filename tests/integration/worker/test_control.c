@@ -519,9 +519,8 @@ static void test_cancel_survives_worker_crash(void **state)
     strcpy(id, pool_push(p, "unresponsive", UNTIL_GATE, NULL));
     pool_start(p, "processes=1 lease=2");
     wait_until(pool_ledger_count(p, "begin unresponsive") == 1);
-    pool_dispatcher(p);
     assert_int_equal(cancel_job(p, id, /* force */ false), JOBQ_JOB_REQUESTED);
-    kill(-p->pid, SIGKILL);                         /* master and dispatcher at once */
+    pool_kill_all(p);
     assert_int_equal(pool_wait(p), 1000 + SIGKILL); /* 1000 + N: killed by signal N */
     pool_start(p, "processes=1 lease=2");
     wait_until(is_cancelled(p, id));

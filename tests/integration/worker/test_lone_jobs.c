@@ -176,9 +176,7 @@ static void test_call_that_hangs_after_a_job_lists_nothing(void **state)
     app_db_execute(db, "LOCK TABLE jobqueue_ready IN EXCLUSIVE MODE");
     pool_open_gate(p);
     wait_until(app_db_query_int(db, "SELECT count(*) FROM pg_locks WHERE NOT granted") > 0);
-    pool_signal(p, SIGSTOP); /* keeps the master from replacing the dispatcher */
-    assert_true(pool_kill(pool_dispatcher(p)));
-    pool_signal(p, SIGKILL);
+    pool_kill_all(p);
     pool_wait(p);
     app_db_execute(db, "COMMIT");
     wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 1);

@@ -8,7 +8,6 @@
 #include "integration/pool.h"
 
 #include <fcntl.h>
-#include <poll.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
@@ -180,11 +179,11 @@ static void test_order_with_delayed_master(void **state)
     pool *p = *state;
     char id[JOBQ_ID_SIZE];
 
-    pool_push(p, "print_stdio", 0, NULL);
+    strcpy(id, pool_push(p, "print_stdio", UNTIL_GATE, NULL));
     pool_start(p, "processes=1");
-    wait_until(pool_output_contains(p, "Processed: print_stdio"));
+    wait_until(pool_ledger_count(p, "begin print_stdio") == 1);
     pool_signal(p, SIGSTOP);
-    strcpy(id, pool_push(p, "print_stdio", 0, NULL));
+    pool_open_gate(p);
     wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0);
     usleep(100000); /* let the dispatcher send its log line */
     pool_signal(p, SIGCONT);
@@ -448,31 +447,6 @@ static void test_lines_outlast_a_full_disk(void **state)
     umount2(directory, MNT_DETACH);
 }
 
-/* If nothing reads the worker's stdout, a handler that prints is blocked for one second. The worker
- * then drops output that it cannot write, so that all jobs still finish. */
-static void test_jobs_run_with_full_pipe(void **state)
-{
-    static char text[1 << 20];
-    pool *p = *state;
-    int fds[2];
-    ssize_t n;
-
-    assert_int_equal(pipe2(fds, O_CLOEXEC), 0);
-    p->stdout_fd = fds[1];
-    pool_push_many(p, "flood", 2000, "timeout=20", 4);
-    pool_push_many(p, "noop", 0, "timeout=20", 20);
-    pool_start(p, "processes=2 stop_when_empty=1");
-    assert_int_equal(pool_wait(p), 0);
-    assert_int_equal(pool_ledger_count(p, "end"), 24);
-    assert_false(pool_output_contains(p, "Timed out"));
-    fcntl(fds[0], F_SETFL, O_NONBLOCK);
-    n = read(fds[0], text, sizeof(text) - 1);
-    assert_true(n > 4096);
-    assert_int_equal(text[n - 1], '\n');
-    close(fds[0]);
-    close(fds[1]);
-}
-
 /* Returns the raw value of a field in a JSON line, or NULL if the field is missing. */
 static const char *json_field(const char *line, const char *key)
 {
@@ -555,62 +529,6 @@ static void test_json_stays_valid_under_kills(void **state)
     assert_null(strstr(text, "\"event\":\"dropped\""));
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
     free(text);
-}
-
-/* ---- high volume ----------------------------------------------------------------------------- */
-
-enum { FLOOD_KB = 100000, FLOOD_BYTES = FLOOD_KB * 1000 };
-
-/* Reads about `max_bytes` bytes and returns the number read. Adds the newline count to *lines. */
-static size_t read_output(int fd, size_t max_bytes, size_t *lines)
-{
-    static char bytes[1 << 16];
-    struct pollfd p = {.fd = fd, .events = POLLIN};
-    size_t total = 0;
-
-    while (total < max_bytes && poll(&p, 1, 10000) > 0) {
-        const ssize_t n = read(fd, bytes, sizeof(bytes));
-
-        if (n <= 0)
-            break;
-        for (ssize_t i = 0; i < n; i++)
-            *lines += bytes[i] == '\n';
-        total += (size_t)n;
-    }
-    return total;
-}
-
-/* Rule D7: a handler prints 100 MB to a slow reader. No output is lost, the one-second lease does
- * not expire, and the other child keeps running jobs. */
-static void test_slow_reader_loses_no_output(void **state)
-{
-    pool *p = *state;
-    size_t total = 0, lines = 0;
-    int fds[2], noop_jobs = 0;
-
-    assert_int_equal(pipe2(fds, O_CLOEXEC), 0);
-    p->stdout_fd = fds[1];
-    pool_push(p, "flood", FLOOD_KB, NULL);
-    pool_start(p, "processes=2 lease=1 output=quiet");
-    close(fds[1]);
-    while (total < FLOOD_BYTES) {
-        const size_t n = read_output(fds[0], 10000000, &lines);
-
-        if (n == 0)
-            fail_msg("the output ended after %zu bytes", total);
-        total += n;
-        pool_push(p, "noop", 0, NULL);
-        noop_jobs++;
-        wait_until(pool_ledger_count(p, "end noop") ==
-                   noop_jobs); /* the pipe is not read meanwhile */
-    }
-    wait_until(pool_ledger_count(p, "end flood") == 1);
-    pool_stop(p);
-    assert_int_equal(total + read_output(fds[0], 1000, &lines), FLOOD_BYTES);
-    assert_int_equal(lines, FLOOD_KB);
-    assert_false(pool_output_contains(p, "dropped"));
-    assert_false(pool_output_contains(p, "lease"));
-    close(fds[0]);
 }
 
 /* ---- detached subprocesses ------------------------------------------------------------------- */
@@ -724,8 +642,6 @@ int main(void)
         TEST(test_jobs_run_with_broken_pipe),
         TEST(test_jobs_run_with_full_disk),
         TEST(test_lines_outlast_a_full_disk),
-        TEST(test_jobs_run_with_full_pipe),
-        TEST(test_slow_reader_loses_no_output),
         TEST(test_detached_process_holds_pipe),
     };
 

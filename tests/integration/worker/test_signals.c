@@ -125,7 +125,8 @@ static void test_sigterm_to_all_processes(void **state)
     assert_int_equal(n, 4);
     for (size_t i = 0; i < n; i++)
         kill(children[i], SIGTERM);
-    kill(-p->pid, SIGTERM); /* master and dispatcher */
+    kill(pool_dispatcher(p), SIGTERM);
+    pool_signal(p, SIGTERM);
     for (size_t i = 0; i < n; i++)
         kill(children[i], SIGCONT);
     assert_int_equal(pool_wait(p), 0);
@@ -134,6 +135,40 @@ static void test_sigterm_to_all_processes(void **state)
     assert_int_equal(pool_ledger_count(p, "subprocess-failed"), 0);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
     assert_true(pool_all_exited(p));
+}
+
+/* Rule H3: as when supervisord's patience ends. The job is returned without waiting for a lease. */
+static void test_killing_the_group_ends_subprocesses(void **state)
+{
+    pool *p = *state;
+
+    pool_push(p, "subprocess", 2 * HANG_MS, "tries=2");
+    pool_start(p, "processes=1 lease=3600");
+    wait_until(pool_ledger_count(p, "spawned") == 1);
+    kill(-p->pid, SIGKILL);
+    pool_wait(p);
+    wait_until(kill(-pool_ledger_pid(p, "spawned"), 0) != 0); /* the child's group is empty */
+    wait_until(pool_stat(p, JOBQ_STAT_RESERVED) == 0);
+}
+
+/* Rule H3: as by Ctrl-Z. */
+static void test_suspending_the_group_pauses_the_worker(void **state)
+{
+    pool *p = *state;
+
+    pool_push(p, "wait_for_gate", 0, NULL);
+    pool_start(p, "processes=1");
+    wait_until(pool_ledger_count(p, "begin wait_for_gate") == 1);
+    kill(-p->pid, SIGSTOP);
+    usleep(1000000);
+    pool_push(p, "noop", 0, NULL);
+    pool_open_gate(p);
+    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) <= 1);
+    usleep(500000);
+    assert_int_equal(pool_ledger_count(p, "begin noop"), 0);
+    kill(-p->pid, SIGCONT);
+    wait_until(pool_ledger_count(p, "end noop") == 1);
+    pool_stop(p);
 }
 
 /* Rule H2: SIGUSR2 pauses, SIGCONT resumes and SIGUSR1 prints the status of each child. */
@@ -305,6 +340,8 @@ int main(void)
         STORE_TEST(test_second_signal_interrupts),
         STORE_TEST(test_drain_timeout_interrupts_jobs),
         STORE_TEST(test_sigterm_to_all_processes),
+        STORE_TEST_ONLY(test_killing_the_group_ends_subprocesses, STORE_SQLITE),
+        STORE_TEST_ONLY(test_suspending_the_group_pauses_the_worker, STORE_SQLITE),
         STORE_TEST(test_pause_resume_and_status_signals),
         STORE_TEST(test_ignored_sighup_stays_ignored),
         STORE_TEST(test_status_lists_children),

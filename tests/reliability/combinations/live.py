@@ -140,6 +140,9 @@ class Live(Trial):
         index = pick % len(POOLS)
         name, process = self.workers.pop(index)
         self.ledger.write("kill", pool=name)
+        if pick // len(POOLS) % 2:  # the dispatcher too, as if the host had failed
+            process.send_signal(signal.SIGSTOP)
+            subprocess.run(["pkill", "-KILL", "-P", str(process.pid)])
         os.killpg(process.pid, signal.SIGKILL)
         process.wait()
         self.spawn(index)

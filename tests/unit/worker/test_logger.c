@@ -338,22 +338,24 @@ static void summarizes_releases_separately(void **state)
     tear_down(&f);
 }
 
-/* The logger never blocks. Lines that do not fit in the pipe are dropped and counted. */
-static void drops_lines_when_pipe_is_full(void **state)
+/* Rule G18: the logger never blocks. Once the reader has stalled, lines are dropped and counted. */
+static void drops_lines_when_reader_has_stalled(void **state)
 {
     static fixture f;
 
     (void)state;
     set_up(&f, "jobs");
-    for (int i = 0; i < 20000; i++) {
+    for (int i = 0; i < 10000; i++) {
+        if (i == 9000)
+            f.logger->to.out.last_progress_ms -= 30000;
         log_case(&f, &lines[0]);
         jobq__output_flush(&f.logger->to.out, i);
     }
-    assert_true(f.logger->to.out.dropped > 1000);
+    assert_int_equal(f.logger->to.out.dropped, 1000);
     read_all(&f);
     log_case(&f, &lines[0]);
     read_all(&f);
-    assert_int_equal(count_occurrences(f.text, " lines dropped\n"), 1);
+    assert_int_equal(count_occurrences(f.text, "\n1000 lines dropped\n"), 1);
     assert_int_equal(f.text[f.n - 1], '\n');
     tear_down(&f);
 }
@@ -470,7 +472,7 @@ int main(void)
         cmocka_unit_test(quiet_mode_logs_nothing),
         cmocka_unit_test(summarizes_at_high_rates),
         cmocka_unit_test(summarizes_releases_separately),
-        cmocka_unit_test(drops_lines_when_pipe_is_full),
+        cmocka_unit_test(drops_lines_when_reader_has_stalled),
         cmocka_unit_test(survives_broken_pipe),
         cmocka_unit_test(keeps_lines_while_disk_is_full),
         cmocka_unit_test(reopens_rotated_file),

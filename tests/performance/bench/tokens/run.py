@@ -73,7 +73,9 @@ def start_worker(dsn: str, port: int, scenario: Scenario) -> subprocess.Popen[by
 def kill(worker: subprocess.Popen[bytes]) -> None:
     if worker.poll() is not None:
         raise RuntimeError(f"a worker exited with status {worker.returncode}")
-    os.killpg(worker.pid, signal.SIGKILL)
+    worker.send_signal(signal.SIGSTOP)  # so that it cannot replace its dispatcher
+    subprocess.run(["pkill", "-KILL", "-P", str(worker.pid)], check=True)
+    worker.kill()
     worker.wait()
 
 
