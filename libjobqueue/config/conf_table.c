@@ -235,8 +235,8 @@ const jobq__option jobq__options[] = {
     {"preload", JOBQ__TYPE_BOOL, W, ADVANCED, FIELD(preload), FORMAT("auto, or true or false"),
      .default_value = "true", .keywords = auto_keyword,
      .description = "load the application once and fork it; auto, the default of the work "
-                    "commands, loads it in each child if it has connected while loading; on "
-                    "macOS, each child loads it by default"},
+                    "commands, loads it in each child if it has opened a connection or started a "
+                    "thread or a subprocess; on macOS, each child loads it by default"},
     {"check_connections", JOBQ__TYPE_BOOL, W, ADVANCED, FIELD(check_connections),
      FORMAT("true or false"), .default_value = "true",
      .description = "refuse to fork while the application has a database connection open"},

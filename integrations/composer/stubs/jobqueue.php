@@ -2085,7 +2085,7 @@ final class Worker
      * @param ?bool $force ignore the global pause; individually paused queues stay paused (default false)
      * @param int|string|null $prefetch number of jobs to reserve in advance; auto reserves about 30 ms of work (default auto)
      * @phpstan-param int|'auto'|null $prefetch
-     * @param bool|string|null $preload load the application once and fork it; auto, the default of the work commands, loads it in each child if it has connected while loading; on macOS, each child loads it by default (default true)
+     * @param bool|string|null $preload load the application once and fork it; auto, the default of the work commands, loads it in each child if it has opened a connection or started a thread or a subprocess; on macOS, each child loads it by default (default true)
      * @phpstan-param bool|'auto'|null $preload
      * @param ?bool $checkConnections refuse to fork while the application has a database connection open (default true)
      * @param ?string $sharedSockets write-only connections that stay open in forked children
@@ -2268,7 +2268,7 @@ final class Worker
      * @param ?bool $force ignore the global pause; individually paused queues stay paused (default false)
      * @param int|string|null $prefetch number of jobs to reserve in advance; auto reserves about 30 ms of work (default auto)
      * @phpstan-param int|'auto'|null $prefetch
-     * @param bool|string|null $preload load the application once and fork it; auto, the default of the work commands, loads it in each child if it has connected while loading; on macOS, each child loads it by default (default true)
+     * @param bool|string|null $preload load the application once and fork it; auto, the default of the work commands, loads it in each child if it has opened a connection or started a thread or a subprocess; on macOS, each child loads it by default (default true)
      * @phpstan-param bool|'auto'|null $preload
      * @param ?bool $checkConnections refuse to fork while the application has a database connection open (default true)
      * @param ?string $sharedSockets write-only connections that stay open in forked children

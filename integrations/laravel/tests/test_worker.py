@@ -4,6 +4,8 @@ import json
 import re
 import signal
 import socket
+import subprocess
+import time
 
 import pytest
 from application import VERSION, differential, wait_until
@@ -33,6 +35,21 @@ def test_output(app):
 
 
 @differential
+def test_slow_reader_loses_no_line_of_the_log(app):
+    """Rule G18."""
+    app.php(
+        r"""
+        $log = fn (int $row) => Log::channel('stderr')->info("row $row " . str_repeat('.', 150));
+        dispatch(job('import', fn () => array_map($log, range(1, 5000))));
+        """
+    )
+    worker = app.start_worker("--stop-when-empty", stderr=subprocess.PIPE)
+    app.wait_for("import 1")
+    time.sleep(3)
+    assert worker.communicate()[1].count(b"INFO: row") == 5000
+
+
+@differential
 def test_lifecycle_events_and_shutdown_hooks(app):
     app.php(
         r"""
@@ -45,6 +62,29 @@ def test_lifecycle_events_and_shutdown_hooks(app):
     app.work()
     assert app.notes() == ["a 1", "terminating", "shutdown"]
     return set(app.events()), app.events().count("WorkerStarting"), app.events()[-1]
+
+
+@differential
+def test_clients_from_the_boot_send_what_they_have_buffered(app):
+    """Rule K7."""
+    app.on_boot(
+        r"""
+        app()->instance('analytics', new class {
+            public array $events = [];
+            public function __destruct() { array_map('record', $this->events); }
+        });
+        app()->instance('metrics', $metrics = new ArrayObject());
+        register_shutdown_function(fn () => array_map('record', (array) $metrics));
+        """
+    )
+    app.php(
+        r"""
+        dispatch(job('a', fn () => app('analytics')->events[] = 'event'));
+        dispatch(job('b', fn () => app('metrics')->append('metric')));
+        """
+    )
+    app.work()
+    assert app.notes() == ["a 1", "b 1", "metric", "event"]
 
 
 @differential

@@ -77,8 +77,8 @@ static void handle_failed_start(jobq__master *master, const char *cause)
     if (master->no_preload_reason[0])
         jobq__logger_error(master->logger,
                            "each child loaded the application again, because %s. If it can be "
-                           "loaded only once, connect on first use, or pass --preload=true, which "
-                           "allows connections other than to databases and subprocesses",
+                           "loaded only once, do that on first use, or pass --preload=true, which "
+                           "refuses only connections to databases and subprocesses",
                            master->no_preload_reason);
     jobq__control_block_set_exit_code(master->control_block, 1);
     jobq__master_stop(master, JOBQ__SHUTDOWN_DRAIN, JOBQ__STOP_NO_CHILD);

@@ -26,11 +26,10 @@ static int is_other_running_thread(void *user_data, int thread)
     return state == 'R' || state == 'D'; /* running, or in uninterruptible I/O */
 }
 
-/* Waits until every other thread is blocked, for at most 250 ms. A running thread may hold a lock
- * of the C library (the DNS resolver's, for example), which would stay locked in the child. The
- * wait is effective if the caller holds an interpreter lock such as Python's GIL, because the other
- * threads block as soon as they need that lock. */
-static void wait_for_threads(void)
+/* A running thread may hold a lock of the C library (the DNS resolver's, for example), which would
+ * stay locked in a child. The wait is effective if the caller holds an interpreter lock such as
+ * Python's GIL, because the other threads block as soon as they need that lock. */
+void jobq__wait_for_threads(void)
 {
     const int64_t deadline_ms = jobq__clock_mono_ms() + THREAD_WAIT_MS;
     const struct timespec pause = {.tv_nsec = 200000};
@@ -56,7 +55,7 @@ pid_t jobq__safe_fork(jobq_worker *worker)
 
     if (hooks->before_fork) {
         hooks->before_fork(hooks->user_data);
-        wait_for_threads();
+        jobq__wait_for_threads();
     }
     fflush(stdout);
     fflush(stderr);

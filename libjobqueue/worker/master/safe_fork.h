@@ -25,4 +25,7 @@ static inline void jobq__wait_status_describe(int status, char *out, size_t size
         snprintf(out, size, "exit status %d", WEXITSTATUS(status));
 }
 
+/* Waits until every other thread is blocked or has ended, for at most 250 ms. */
+void jobq__wait_for_threads(void);
+
 #endif

@@ -20,12 +20,13 @@ static bool can_create_pid_namespace(void)
     return waitpid(pid, &status, 0) == pid && status == 0;
 }
 
-/* Here p->pid is the wrapper process outside the namespace, and the master is its only child.
- * pool_dispatcher() finds it, because it returns the child that shares the wrapper's process
- * group. */
+/* Here p->pid is the wrapper process outside the namespace, and the master is its only child. */
 static pid_t master_pid(pool *p)
 {
-    return pool_dispatcher(p);
+    pid_t master = 0;
+
+    wait_until(pool_children(p, &master, 1) == 1);
+    return master;
 }
 
 static int count_zombies(pid_t parent)

@@ -269,7 +269,7 @@ final class PoolWorker extends Worker
         $this->app->terminate();
     }
 
-    /** A child does not destroy the objects that it has inherited, so MariaDB would log its connections as aborted. */
+    /** A child does not free the objects that it has inherited, so MariaDB would log its connections as aborted. */
     private function disconnectDatabases(): void
     {
         foreach ($this->app->make('db')->getConnections() as $connection) {

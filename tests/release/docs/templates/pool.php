@@ -9,7 +9,11 @@ require getenv('JOBQ_DOCS') . '/start.php';
 $queue->push("invoice.send", ["invoice" => 6, "due" => $due]);
 $queue->push("thumbnail.make", ["file" => "a.jpg"]);
 $queue->push("log.trim");
-register_shutdown_function(function () use ($queue): void {
+$master = getmypid();
+register_shutdown_function(function () use ($queue, $master): void {
+    if (getmypid() !== $master) {
+        return;
+    }
     check($queue->stats("default")->backlog === 0 && !$queue->jobs(state: 'dead'), "all jobs are done");
 });
 // SAMPLE

@@ -21,7 +21,9 @@ def send_invoice(job: Job, invoice: int) -> None:
     print("invoice", invoice)
 
 
-def check_all_done():
+def check_all_done(master):
+    if os.getpid() != master:
+        return
     if queue.stats("default").backlog or list(queue.jobs(state="dead")):
         print("assertion failed: all jobs are done")
         os._exit(1)
@@ -30,5 +32,5 @@ def check_all_done():
 queue = Queue()
 send_invoice.push(queue, invoice=6)
 queue.push("thumbnail.make", {"file": "a.jpg"})
-atexit.register(check_all_done)
+atexit.register(check_all_done, os.getpid())
 # SAMPLE
