@@ -28,7 +28,9 @@ struct jobq__settings {
     int maps;                                  /* handler: JOBQ__MAPS_* (PHP) */
     int fail_on_crash;                         /* handler: JOBQ__FAIL_ON_CRASH_* */
     int64_t default_tries, default_timeout_ms; /* handler (Django) */
+    int64_t default_keep_done_ms;              /* handler (Django) */
     bool async_handler, async_hook, threaded;  /* handler (Python) */
+    bool reports_unknown_names;                /* handler (Celery) */
 
     /* worker */
     int64_t processes, timeout_grace_ms, lease_ms, sleep_ms, rest_ms, max_jobs, max_time_ms,
@@ -37,6 +39,7 @@ struct jobq__settings {
     int64_t prefetch; /* -1 = auto */
     int64_t max_processes, async_concurrency, scale_down_after_ms, long_wait_ms;
     jobq__weight_list weights;
+    bool urgent_queues_first;
     bool stop_when_empty, once, verbose, force, forward_signals, master_thread;
     int8_t preload; /* 1, 0 or JOBQ__PRELOAD_AUTO, which a worker resolves before it forks */
     bool check_connections, inherit_connections, debugged, holds_port;

@@ -77,6 +77,9 @@ static void inherit_connection_options(jobq_conf *conf, const jobq_conf *connect
         conf->s.max_crashes = connection->s.max_crashes;
     if (!jobq__conf_is_set(conf, keep_done_ms))
         conf->s.keep_done_ms = connection->s.keep_done_ms;
+    /* Both choices override default_keep_done: history_size=0 asks to keep no data of done jobs. */
+    if (jobq__conf_is_set(connection, keep_done_ms) || connection->s.history_mb == 0)
+        conf->is_set[offsetof(jobq__settings, keep_done_ms)] = true;
     if (!jobq__conf_is_set(conf, keep_dead_ms))
         conf->s.keep_dead_ms = connection->s.keep_dead_ms;
     if (!jobq__conf_is_set(conf, job_log))
@@ -104,6 +107,8 @@ static int set_run_conf(jobq_worker *worker, const jobq_conf *overrides)
         return jobq__error_nomem();
     if (overrides && jobq_conf_merge(worker->run_conf, overrides) < 0)
         return jobq__error_code();
+    if (overrides && jobq__conf_is_set(overrides, weights)) /* they replace the adapter's */
+        worker->run_conf->s.urgent_queues_first = false;
     adjust_to_launch(worker->run_conf);
     if (worker->run_conf->s.debugged)
         adjust_to_debugger(&worker->run_conf->s);

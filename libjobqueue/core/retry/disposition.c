@@ -14,14 +14,18 @@ static int64_t max_ms(int64_t a_ms, int64_t b_ms)
  * of its id (dedup_ms), or because its producer wants to read the outcome (tracked). */
 void jobq__disposition_set_dead(const jobq__policy *policy, int reason, jobq__disposition *out)
 {
+    /* A framework's default for done jobs must not override the user's keep_dead. */
+    const int64_t tracked_ms =
+        policy->keeps_by_default ? JOBQ__TRACKED_MIN_MS : policy->keep_done_ms;
+
     out->op = JOBQ_OP_DEAD;
     out->reason = (uint8_t)reason;
     out->delay_ms = 0;
     out->keep_tombstone = out->awaits = false;
     out->keep_ms = policy->keep_dead_ms;
     if (out->keep_ms > 0)
-        out->keep_ms = max_ms(out->keep_ms,
-                              max_ms(policy->dedup_ms, policy->tracked ? policy->keep_done_ms : 0));
+        out->keep_ms =
+            max_ms(out->keep_ms, max_ms(policy->dedup_ms, policy->tracked ? tracked_ms : 0));
 }
 
 int64_t jobq__retry_keep_cancelled_ms(const jobq_record *record, int64_t keep_dead_ms)

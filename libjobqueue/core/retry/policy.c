@@ -5,8 +5,6 @@
 
 #include "config/settings.h"
 
-enum { TRACKED_MIN_MS = 3600000 }; /* how long the `track` option keeps a result, at least */
-
 static const jobq_conf *select_conf(const jobq_conf *worker, const jobq_conf *handler,
                                     size_t offset)
 {
@@ -26,6 +24,11 @@ static void apply_framework_defaults(jobq__policy *policy, const jobq_conf *work
     if (jobq__conf_is_set(handler, default_timeout_ms) && !jobq__conf_is_set(handler, timeout_ms) &&
         !jobq__conf_is_set(worker, timeout_ms))
         policy->timeout_ms = handler->s.default_timeout_ms;
+    policy->keeps_by_default = jobq__conf_is_set(handler, default_keep_done_ms) &&
+                               !jobq__conf_is_set(handler, keep_done_ms) &&
+                               !jobq__conf_is_set(worker, keep_done_ms);
+    if (policy->keeps_by_default)
+        policy->keep_done_ms = handler->s.default_keep_done_ms;
 }
 
 static void apply_worker_options(jobq__policy *policy, const jobq_conf *worker,
@@ -123,8 +126,8 @@ void jobq__policy_apply_retention(jobq__policy *policy, const jobq_record *recor
     policy->has_attachments = record->has_attachments;
     policy->tracked = record->tracked;
     policy->dedup_ms = record->dedup_ms;
-    if (policy->tracked && policy->keep_done_ms < TRACKED_MIN_MS)
-        policy->keep_done_ms = TRACKED_MIN_MS;
+    if (policy->tracked && policy->keep_done_ms < JOBQ__TRACKED_MIN_MS)
+        policy->keep_done_ms = JOBQ__TRACKED_MIN_MS;
 }
 
 void jobq__policy_apply_step(jobq__policy *policy, const jobq_conf *options)

@@ -11,6 +11,8 @@
 #include "driver/interface.h"
 #include "payload/header.h"
 
+enum { JOBQ__TRACKED_MIN_MS = 3600000 }; /* how long the option `track` keeps a result, at least */
+
 /* The struct is kept in shared memory, so it must not contain pointers. */
 typedef struct {
     /* Limits on running the job. */
@@ -41,6 +43,7 @@ typedef struct {
     bool tracked;          /* the producer wants to read the result (the option track) */
     bool until_started;    /* the job holds its unique key only until it first starts */
     bool in_flow;          /* a flow needs the job's result */
+    bool keeps_by_default; /* keep_done_ms is a framework's default */
     bool error_class_only; /* store only the class of an exception */
     bool keeps_log;        /* store the lines that the job logs */
     bool has_attachments;  /* the store may have steps or signals for the job */

@@ -6,6 +6,8 @@
 
 #include "api/inspect/dead_job.h"
 #include "config/settings.h"
+#include "core/record/failure_hook.h"
+#include "core/record/reason.h"
 #include "util/error.h"
 #include "worker/application/worker_state.h"
 
@@ -37,19 +39,39 @@ static int find_any_version(const jobq_worker *worker, jobq_slice name)
     return -1;
 }
 
-int jobq__worker_match_handler(const jobq_worker *worker, jobq_slice queue, jobq_slice name,
-                               int32_t version)
+static bool has_died_of_unknown_name(jobq_slice hook_body)
 {
-    const int index = jobq__worker_find_handler(worker, name, version);
+    jobq__arena arena = {0};
+    jobq__dead_job dead_job = {0};
+    const bool is_readable = jobq__failure_hook_read(hook_body, &arena, &dead_job);
 
-    if (index < 0 && jobq__queue_is_internal(queue))
-        return find_any_version(worker, name);
-    return index;
+    jobq__arena_free(&arena);
+    return is_readable && dead_job.reason == JOBQ__REASON_UNKNOWN_NAME;
+}
+
+/* The hook of a job that has died for another reason is left to the workers that know its name. */
+static int find_reporter_of_unknown_name(const jobq_worker *worker, jobq_slice hook_body)
+{
+    for (size_t i = 0; i < worker->handler_count; i++)
+        if (worker->handlers[i].conf->s.reports_unknown_names)
+            return has_died_of_unknown_name(hook_body) ? (int)i : -1;
+    return -1;
+}
+
+int jobq__worker_match_handler(const jobq_worker *worker, jobq_slice queue, jobq_slice name,
+                               int32_t version, jobq_slice body)
+{
+    int index = jobq__worker_find_handler(worker, name, version);
+
+    if (index >= 0 || !jobq__queue_is_internal(queue))
+        return index;
+    index = find_any_version(worker, name);
+    return index >= 0 ? index : find_reporter_of_unknown_name(worker, body);
 }
 
 int jobq_worker_handler_index(const jobq_worker *worker, const jobq_job *job)
 {
-    return jobq__worker_match_handler(worker, job->queue, job->name, job->version);
+    return jobq__worker_match_handler(worker, job->queue, job->name, job->version, job->body);
 }
 
 jobq_outcome jobq_worker_missing_handler_outcome(const jobq_worker *worker, jobq_slice name)

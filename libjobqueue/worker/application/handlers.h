@@ -15,9 +15,10 @@
 /* Returns the index of the handler with exactly this name and version, or -1. */
 int jobq__worker_find_handler(const jobq_worker *worker, jobq_slice name, int32_t version);
 /* Returns the index of the handler for a job from `queue`, or -1. A hook job matches any version,
- * because its dead job may have failed precisely because its version has no handler. */
+ * because its dead job may have failed precisely because its version has no handler. If its name
+ * had none, a handler with reports_unknown_names also matches. */
 int jobq__worker_match_handler(const jobq_worker *worker, jobq_slice queue, jobq_slice name,
-                               int32_t version);
+                               int32_t version, jobq_slice body);
 
 /* ---- running its jobs ------------------------------------------------------------------------ */
 

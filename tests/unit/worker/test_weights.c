@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Tests weighted queues (rules W1, W2) with the memory store. The tests call the worker's engine
- * directly, and count the jobs that it fetches from the queues "a", "b" and "c".
+ * Tests weighted queues (rules W1, W2, W9) with the memory store. The tests call the worker's
+ * engine directly, and count the jobs that it fetches from the queues "a", "b" and "c".
  */
 #include "harness/harness.h"
 
@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "api/flows/flows.h"
+#include "config/settings.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "util/alloc.h"
 #include "util/clock.h"
@@ -34,6 +35,7 @@ static jobq__delivery *deliveries;
 static jobq__engine *engine;
 /* What the last call of run_jobs() did: */
 static int ran[QUEUES], exchanges;
+static int priority; /* of the jobs that are pushed next */
 
 static int set_up(void **state)
 {
@@ -44,6 +46,7 @@ static int set_up(void **state)
     assert_ok(jobq_worker_handle(worker, "job", 3, /* version */ 1, NULL));
     assert_non_null(deliveries = jobq__zalloc(DELIVERIES * sizeof(*deliveries)));
     engine = NULL;
+    priority = 0;
     return 0;
 }
 
@@ -89,6 +92,8 @@ static void push_to_group(int i, int count, const char *group)
 
         assert_ok(jobq_message_set_name(message, "job", 3));
         assert_ok(jobq_conf_set(jobq_message_options(message), "queue", names[i], 1));
+        assert_ok(
+            jobq_conf_set(jobq_message_options(message), "priority", &"0123456789"[priority], 1));
         if (group)
             assert_ok(jobq_conf_set(jobq_message_options(message), "group", group, strlen(group)));
         assert_ok(jobq_queue_push(queue, message));
@@ -256,6 +261,118 @@ static void test_workers_that_run_one_job_follow_the_weights(void **state)
     assert_ran(50, 100, 250, 30);
 }
 
+/* ---- priorities between queues (rule W9) ----------------------------------------------------- */
+
+static void push_urgent(int a, int b, int c)
+{
+    priority = 3;
+    push(a, b, c);
+    priority = 0;
+}
+
+static void start_with_urgent_queues_first(void)
+{
+    start_worker("1,1,1");
+    worker->run_conf->s.urgent_queues_first = true;
+}
+
+static void test_weights_alone_ignore_priorities(void **state)
+{
+    (void)state;
+    push_urgent(100, 0, 0);
+    push(0, 100, 0);
+    start_worker("1,1,1");
+    run_jobs(100, /* want */ 1);
+    assert_ran(50, 50, 0, 1);
+}
+
+static void test_few_jobs_overtake_urgent_ones(void **state)
+{
+    (void)state;
+    push(0, 2000, 0);
+    for (int trial = 0; trial < 40; trial++) { /* the first queue is drawn at random */
+        const int urgent = trial % 2 ? A : C;
+        int left = 10, overtaking = 0;
+
+        push_urgent(urgent == A ? left : 0, 0, urgent == C ? left : 0);
+        start_with_urgent_queues_first();
+        while (left > 0) {
+            run_jobs(1, /* want */ trial < 20 ? 1 : 8);
+            left -= ran[urgent];
+            overtaking += left > 0 ? ran[B] : 0;
+        }
+        assert_in_range(overtaking, 0, 3);
+        assert_ok(jobq__exchange_run(engine, /* want */ 0, /* want_rescued */ 0)); /* settles */
+    }
+}
+
+static void test_equally_urgent_queues_share_and_none_starves(void **state)
+{
+    (void)state;
+    push_urgent(200, 0, 200);
+    push(0, 200, 0);
+    start_with_urgent_queues_first();
+    run_jobs(210, /* want */ 1);
+    assert_ran(100, 10, 100, 2);
+}
+
+static void test_urgent_job_in_a_less_urgent_queue_is_found(void **state)
+{
+    (void)state;
+    push_urgent(200, 0, 0);
+    push(0, 200, 0);
+    start_with_urgent_queues_first();
+    run_jobs(4, /* want */ 1);
+    push_urgent(0, 50, 0);
+    run_jobs(11, /* want */ 1);
+    assert_true(ran[B] >= 1);
+    run_jobs(20, /* want */ 1);
+    assert_ran(10, 10, 0, 1);
+}
+
+static void test_returned_job_keeps_the_turn_of_its_queue(void **state)
+{
+    (void)state;
+    push_urgent(200, 0, 0);
+    push(0, 200, 0);
+    start_with_urgent_queues_first();
+    run_jobs(4, /* want */ 1);
+    for (bool is_from_b = false; !is_from_b;) {
+        assert_ok(jobq__exchange_run(engine, /* want */ 1, /* want_rescued */ 0));
+        is_from_b = engine->jobs->prefetched.first->delivery->queue[0] == 'b';
+        jobq__jobs_end(engine, engine->jobs->prefetched.first,
+                       is_from_b ? JOBQ_OUTCOME_UNSTARTED : JOBQ_OUTCOME_DONE);
+    }
+    run_jobs(1, /* want */ 1);
+    assert_ran(0, 1, 0, 0);
+}
+
+static void test_batches_stay_large_without_more_urgent_jobs(void **state)
+{
+    (void)state;
+    push_urgent(10, 0, 0);
+    push(0, 1000, 1000);
+    start_with_urgent_queues_first();
+    run_jobs(1500, /* want */ 50);
+    assert_ran(10, 750, 750, 50);
+    assert_in_range(exchanges, 30, 40);
+}
+
+static void test_paused_urgent_queue_does_not_shrink_batches(void **state)
+{
+    (void)state;
+    push_urgent(100, 0, 0);
+    push(0, 1000, 0);
+    start_with_urgent_queues_first();
+    run_jobs(4, /* want */ 1);
+    assert_ok(jobq_queue_pause(queue, "a", 1, /* ttl_ms */ 0));
+    assert_ok(jobq__control_read(engine));
+    run_jobs(500, /* want */ 50);
+    assert_in_range(exchanges, 10, 11);
+}
+
+/* ---- other subjects -------------------------------------------------------------------------- */
+
 static void test_invalid_weights_are_rejected(void **state)
 {
     static const char *const invalid[] = {"", "1,,1", "1,0,1", "1,1001,1", "1,1.5,1", "1,-1,1"};
@@ -386,6 +503,13 @@ int main(void)
         TEST(test_unstarted_jobs_are_not_charged),
         TEST(test_grouped_jobs_follow_the_weights),
         TEST(test_workers_that_run_one_job_follow_the_weights),
+        TEST(test_weights_alone_ignore_priorities),
+        TEST(test_few_jobs_overtake_urgent_ones),
+        TEST(test_equally_urgent_queues_share_and_none_starves),
+        TEST(test_urgent_job_in_a_less_urgent_queue_is_found),
+        TEST(test_returned_job_keeps_the_turn_of_its_queue),
+        TEST(test_batches_stay_large_without_more_urgent_jobs),
+        TEST(test_paused_urgent_queue_does_not_shrink_batches),
         TEST(test_long_claim_does_not_hold_up_other_queues),
         TEST(test_waiting_for_a_short_claim_does_not_spin),
         TEST(test_timer_from_a_wrong_clock_is_corrected_at_once),

@@ -20,11 +20,13 @@
 
 #include "config/settings.h"
 #include "config/validate.h"
+#include "core/record/job_error.h"
 #include "core/retry/framework_deadline.h"
 #include "core/retry/settlement.h"
 #include "orchestration/flows/start_check.h"
 #include "orchestration/steps/progress.h"
 #include "util/alloc.h"
+#include "util/error.h"
 #include "worker/application/handlers.h"
 #include "worker/engine/jobs/failure_hooks.h"
 #include "worker/engine/jobs/job_table.h"
@@ -272,6 +274,46 @@ static void note_missing_push_options(jobq__engine *engine, const jobq__inflight
     }
 }
 
+/* Whether a worker has ended the job's last attempt, and not the store after that worker's death.
+ * `was_rescued` alone cannot tell, because moving or rescheduling a job resets it. */
+static bool was_settled_by_worker(jobq__engine *engine, const jobq_record *record)
+{
+    jobq_batch found = {0};
+    jobq__history_entry last;
+    bool was_settled = false;
+
+    if (record->was_rescued)
+        return false;
+    jobq__engine_extend_watchdog(engine, /* wait_ms */ 0);
+    if (jobq__store_find_brief(engine->store, record->queue, record->id, &found) < 0)
+        jobq__error_clear();
+    else if (found.first &&
+             jobq__history_read_last_attempt(found.first->history, found.first->history_count,
+                                             &found.arena, &last))
+        was_settled =
+            strcmp(last.outcome.p, "crashed") == 0 || strcmp(last.outcome.p, "failed") == 0 ||
+            strcmp(last.outcome.p, "timed_out") == 0 || strcmp(last.outcome.p, "exited") == 0;
+    jobq__batch_free(&found);
+    return was_settled;
+}
+
+/* A job that waits although it has used its framework's default tries was given a retry by a worker
+ * with more tries, such as one of version 0.1. It gets that one run. But the store also requeues a
+ * job whose worker has died, whatever its tries, and that is no such retry. */
+static void allow_scheduled_retry(jobq__engine *engine, jobq__inflight *inflight)
+{
+    jobq__delivery *delivery = inflight->delivery;
+    const int64_t used = delivery->counters.failures + delivery->counters.crashes;
+    const jobq_conf *conf;
+
+    if (delivery->policy.tries_given || !jobq__policy_reached(delivery->policy.tries, used))
+        return;
+    conf = jobq__worker_handler_conf(engine->worker, delivery->handler);
+    if (conf && jobq__conf_is_set(conf, default_tries) &&
+        (delivery->counters.crashes == 0 || was_settled_by_worker(engine, inflight->record)))
+        delivery->policy.tries = used + 1;
+}
+
 static void apply_policy_and_check(jobq__engine *engine, jobq__inflight *inflight,
                                    const jobq__policy *policy)
 {
@@ -286,6 +328,7 @@ static void apply_policy_and_check(jobq__engine *engine, jobq__inflight *infligh
     jobq__policy_apply_header(&delivery->policy, header_error ? NULL : &header,
                               record->deadline_base_ms);
     jobq__policy_apply_retention(&delivery->policy, record);
+    allow_scheduled_retry(engine, inflight);
     delivery->is_charged = header.cost > 0 && (record->admission & JOBQ_ADMISSION_RATE_LIMITED);
     if (delivery->is_hook_job)
         jobq__hooks_set_policy(engine, &delivery->policy);
@@ -340,8 +383,8 @@ jobq__inflight *jobq__accept_job(jobq__engine *engine, const jobq_record *record
     fill_delivery(engine, delivery, record);
 
     /* Without a registered handler, `handler` is -1 and `conf` is NULL. */
-    delivery->handler =
-        jobq__worker_match_handler(engine->worker, record->queue, record->name, record->version);
+    delivery->handler = jobq__worker_match_handler(engine->worker, record->queue, record->name,
+                                                   record->version, record->body);
     conf = jobq__worker_handler_conf(engine->worker, delivery->handler);
     get_handler_policy(engine, delivery->name, conf, &policy);
     delivery->concurrency =

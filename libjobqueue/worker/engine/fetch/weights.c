@@ -17,6 +17,11 @@
  *     0            0            6 jobs from A
  *     2            0            2 jobs from B (see choose_fetch_size)
  *     2            2            6 jobs from A
+ *
+ * With urgent_queues_first, priorities also act between queues (rule W9). Only a fetch reveals a
+ * priority, so that of a queue's latest job stands for its next. A queue that is less urgent than
+ * another supplies a single job, and then falls URGENT_TURNS behind that other queue. It cannot be
+ * skipped altogether, because it may have received an urgent job.
  */
 #include "worker/engine/fetch/weights.h"
 
@@ -28,6 +33,10 @@
 
 /* Usage is a fixed-point number, in which this value represents 1. */
 static const int64_t usage_unit = INT64_C(1) << 30;
+
+/* A higher number would let fewer jobs overtake urgent ones, but an urgent job would wait longer in
+ * a queue whose previous job was not urgent. */
+enum { URGENT_TURNS = 10 };
 
 static int64_t weight_of(const jobq__engine *engine, size_t queue)
 {
@@ -63,6 +72,49 @@ void jobq__weights_init(jobq__engine *engine)
     engine->weights->usage[first] = -1; /* just below the others, which are 0 */
 }
 
+/* ---- priorities between queues --------------------------------------------------------------- */
+
+static bool can_supply_jobs(jobq__engine *engine, size_t queue)
+{
+    return !engine->weights->empty[queue] && !engine->pauses->paused[queue] &&
+           !jobq__coordination_is_demoted(engine, engine->queues[queue]);
+}
+
+/* Returns the most urgent queue that has jobs, or `queue` if none is more urgent than that. */
+static size_t find_more_urgent(jobq__engine *engine, size_t queue)
+{
+    const jobq__weights *state = engine->weights;
+    size_t found = queue;
+
+    if (!engine->settings->urgent_queues_first || state->empty[queue] ||
+        !state->has_priority[queue])
+        return queue;
+    for (size_t other = 0; other < engine->settings->weights.count; other++)
+        if (state->priority[other] > state->priority[found] && can_supply_jobs(engine, other))
+            found = other;
+    return found;
+}
+
+static bool is_less_urgent(jobq__engine *engine, size_t queue)
+{
+    return find_more_urgent(engine, queue) != queue;
+}
+
+/* Whether a whole batch from this queue could hold up more urgent jobs. */
+static bool must_fetch_single_job(jobq__engine *engine, size_t queue)
+{
+    return engine->settings->urgent_queues_first &&
+           (!engine->weights->has_priority[queue] || is_less_urgent(engine, queue));
+}
+
+static void fall_behind_if_less_urgent(jobq__engine *engine, size_t queue)
+{
+    const size_t urgent = find_more_urgent(engine, queue);
+
+    if (urgent != queue)
+        engine->weights->usage[queue] = engine->weights->usage[urgent] + URGENT_TURNS * usage_unit;
+}
+
 /* ---- choosing -------------------------------------------------------------------------------- */
 
 /* Takes back the usage of a job that this settlement returns to the store unstarted. That is done
@@ -73,7 +125,13 @@ static void subtract_returned_job(jobq__engine *engine, const jobq_settlement *s
         return;
     for (size_t queue = 0; queue < engine->settings->weights.count; queue++)
         if (jobq__slice_equal(engine->queues[queue], settlement->queue)) {
-            engine->weights->usage[queue] -= usage_per_job(engine, queue);
+            const size_t urgent = find_more_urgent(engine, queue);
+            int64_t *usage = engine->weights->usage;
+
+            /* A less urgent queue gets its turn back, or it might never start a job. */
+            if (urgent != queue && settlement->op == JOBQ_OP_REQUEUE)
+                usage[queue] = jobq__min(usage[queue], usage[urgent]);
+            usage[queue] -= usage_per_job(engine, queue);
             engine->weights->empty[queue] = false;
         }
 }
@@ -122,16 +180,17 @@ static void normalize_usage(jobq__engine *engine, size_t count)
     const int64_t lowest = state->usage[state->order[0]];
 
     for (size_t position = 0; position < count; position++) {
-        int64_t *usage = &state->usage[state->order[position]];
+        const size_t queue = state->order[position];
+        const int64_t behind = is_less_urgent(engine, queue) ? URGENT_TURNS * usage_unit : 0;
 
-        *usage = jobq__min(*usage - lowest, max_usage);
+        state->usage[queue] = jobq__min(state->usage[queue] - lowest, max_usage + behind);
     }
 }
 
 /* Returns `want`, scaled by the weight of the first queue relative to the highest weight. A queue
  * with a low weight thus gets a small batch, and does not hold up the others for long. Empty queues
  * are ignored, so that they do not make the fetches of the others smaller. */
-static size_t choose_fetch_size(const jobq__engine *engine, size_t count, size_t want)
+static size_t choose_fetch_size(jobq__engine *engine, size_t count, size_t want)
 {
     const jobq__weights *state = engine->weights;
     int64_t first_weight = 0, max_weight = 0;
@@ -141,6 +200,8 @@ static size_t choose_fetch_size(const jobq__engine *engine, size_t count, size_t
 
         if (state->empty[state->order[position]])
             continue;
+        if (first_weight == 0 && must_fetch_single_job(engine, state->order[position]))
+            return 1;
         if (first_weight == 0)
             first_weight = weight;
         max_weight = jobq__max(max_weight, weight);
@@ -200,6 +261,7 @@ void jobq__weights_record_exchange(jobq__engine *engine, const jobq_exchange *ex
      * limited in bytes. */
     const bool exhausted = !record || exchange->exhausted;
     bool ran_out = true; /* the queues so far had too few jobs, so the store read the next one */
+    bool has_supplied[JOBQ__WEIGHTS_MAX];
     size_t position;
 
     if (!is_weighted_fetch(engine, exchange))
@@ -212,12 +274,18 @@ void jobq__weights_record_exchange(jobq__engine *engine, const jobq_exchange *ex
         /* Jobs that a limit has held back, but now allows, become ready before the next fetch. */
         const bool expects_jobs = exchange->status[position].flags & JOBQ_QUEUE_HAS_RUNNABLE;
 
+        has_supplied[position] = false;
         while (record && jobq__slice_equal(record->queue, state->names[position])) {
             state->usage[queue] += usage_per_job(engine, queue);
+            state->priority[queue] = record->priority;
+            state->has_priority[queue] = has_supplied[position] = true;
             record = record->next;
         }
         ran_out = record != NULL || exhausted; /* a remaining record is from a later queue */
         state->empty[queue] = ran_out && !expects_jobs;
     }
+    for (size_t i = 0; i < position; i++)
+        if (has_supplied[i])
+            fall_behind_if_less_urgent(engine, state->order[i]);
     raise_usage_of_empty_queues(engine, /* examined */ position);
 }

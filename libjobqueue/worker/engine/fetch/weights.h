@@ -12,6 +12,9 @@ typedef struct jobq__weights {
     /* Parallel to engine->queues: */
     int64_t usage[JOBQ__WEIGHTS_MAX]; /* fetched jobs / weight, in fixed point */
     bool empty[JOBQ__WEIGHTS_MAX];    /* it had no more jobs when a fetch last reached it */
+    /* The priority of its latest fetched job, if it has supplied one: */
+    bool has_priority[JOBQ__WEIGHTS_MAX];
+    uint8_t priority[JOBQ__WEIGHTS_MAX];
     /* The queues of the current fetch, as indexes into engine->queues and by name: */
     size_t order[JOBQ__WEIGHTS_MAX];
     jobq_slice names[JOBQ__WEIGHTS_MAX];
