@@ -19,7 +19,7 @@ import asyncio
 import os
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager, nullcontext
+from contextlib import contextmanager, nullcontext, suppress
 from typing import TYPE_CHECKING, Any
 
 from billiard import einfo
@@ -29,6 +29,7 @@ from celery.app.task import Context
 from celery.backends.base import DisabledBackend
 from celery.exceptions import (
     BackendStoreError,
+    NotRegistered,
     SoftTimeLimitExceeded,
     TimeLimitExceeded,
     WorkerLostError,
@@ -49,7 +50,7 @@ from ._dead_budget import enforce_dead_budget
 from ._events import TaskEventer, send_received
 from ._interruption import Interrupted, interrupt, soft_limit
 from ._masking import BackendMasking, mask_values
-from ._message import Message, read_envelope, was_retried_manually
+from ._message import Message, is_celery_task, read_envelope, was_retried_manually
 from ._push import job_group
 from ._retry import LostRun, TaskRun
 from ._revocation import end_revocation, is_revoked, termination_signal
@@ -239,10 +240,29 @@ class TaskHandler:
 
     def failed(self, info: JobInfo, error: BaseException | None) -> None:
         enforce_dead_budget(self.app, info.queue)
-        if _is_already_reported(info):
+        if info.reason == "unknown_name":
+            self._report_unknown(info)
+        elif not _is_already_reported(info):
+            self._prepare_backend()
+            _report_failure(self.task, self._build_request(info), info, error)
+
+    def _report_unknown(self, info: JobInfo) -> None:
+        """Fails a task that no worker has known. Any task's hook can get it (rule D11)."""
+        if not is_celery_task(info):  # it may also have been deleted
             return
-        self._prepare_backend()
-        _report_failure(self.task, self._build_request(info), info, error)
+        request = Context(read_envelope(info)["headers"])
+        with suppress(Exception):  # not in accept_content, or a pickled class is missing too
+            _args, _kwargs, canvas = Message(info, accept=self.accept).payload
+            # Those who wait for these must get an answer too. Celery calls no errback here.
+            request.chord, request.chain = canvas["chord"], canvas["chain"]
+        if self.worker._node:
+            retry_writes(self.app.backend)
+        error = NotRegistered(info.name)
+        self.app.backend.mark_as_failure(request.id, error, request=request)
+        if (dispatcher := self.worker.event_dispatcher).sends_task_events():
+            dispatcher.send(
+                "task-failed", uuid=request.id, exception=f"NotRegistered({info.name!r})"
+            )
 
 
 # ---- reporting a task that could not finish ----------------------------------------------------

@@ -29,7 +29,7 @@ from kombu.serialization import prepare_accept_content
 from kombu.utils.functional import maybe_list
 
 from ..records import JobInfo
-from ._message import Message, read_envelope
+from ._message import Message, is_celery_task, read_envelope
 from ._revocation import MARKERS, job_ids
 from ._settings import node_name
 
@@ -43,10 +43,6 @@ _TIMER_PRIORITY = 6  # Celery reports the priority of its timer's entry, not tha
 class _WorkerJobs(NamedTuple):
     running: list[JobInfo]
     prefetched: list[JobInfo]
-
-
-def _is_celery_task(job: JobInfo) -> bool:
-    return isinstance(job.payload, dict) and "envelope" in job.payload
 
 
 def _concurrency_of(worker: dict[str, Any]) -> int:
@@ -75,7 +71,7 @@ class Inspection:
         return [
             self._describe(node, job, safe) | self._describe_run(worker, job)
             for worker in self.nodes[node]
-            for job in filter(_is_celery_task, self._jobs_of(worker).running)
+            for job in filter(is_celery_task, self._jobs_of(worker).running)
         ]
 
     def reserved(self, node: str, safe: bool = False, **_: Any) -> Any:
@@ -95,7 +91,7 @@ class Inspection:
             }
             for queue in self._queues(node)
             if node == self._first_node_serving(queue)
-            for job in filter(_is_celery_task, self._jobs(queue, "delayed"))
+            for job in filter(is_celery_task, self._jobs(queue, "delayed"))
         ]
 
     def revoked(self, node: str, **_: Any) -> Any:
@@ -233,12 +229,12 @@ class Inspection:
         result = {}
         for node, workers in sorted(self.nodes.items()):
             tasks = [
-                job for w in workers for job in self._jobs_of(w).prefetched if _is_celery_task(job)
+                job for w in workers for job in self._jobs_of(w).prefetched if is_celery_task(job)
             ]
             for queue in self._consumed_queues(node):
                 jobs = waiting.setdefault(queue, self._jobs(queue, "ready", "blocked"))
                 room = max(self._prefetch_count(node) - len(tasks), 0)
-                tasks += filter(_is_celery_task, islice(jobs, room))
+                tasks += filter(is_celery_task, islice(jobs, room))
             result[node] = tasks
         return result
 

@@ -80,6 +80,10 @@ class Message(kombu.Message):
             self.delivery_info["redelivered"] = True
 
 
+def is_celery_task(job: JobInfo) -> bool:
+    return isinstance(job.payload, dict) and "envelope" in job.payload
+
+
 def read_envelope(job: Job | JobInfo) -> dict[str, Any]:
     """Returns the stored envelope, adjusted for what an operator has done to the job.
 

@@ -238,9 +238,19 @@ def _has_strict_queue_order(app: Any) -> bool:
     return bool(app.conf.broker_transport_options.get("queue_order_strategy") == "priority")
 
 
+def _has_redis_priorities(worker: Any) -> bool:
+    """Redis looks for each priority in all queues. RabbitMQ's order only the tasks of one."""
+    app = worker.app
+    if is_redis(app.conf.broker_write_url):
+        return True
+    has_maximum = any(_declared_max_priority(app, name) for name in worker._served_queues())
+    return not has_maximum and "amqp" not in str(app.conf.broker_write_url).partition(":")[0]
+
+
 def worker_options(worker: Any, queue_count: int) -> dict[str, Any]:
     """Returns the worker options that behave like Celery's worker with its settings and options."""
     app, command_line = worker.app, worker.options
+    own_options = app.conf.get("jobqueue_worker", {})
     # These suit the solo pool: no child processes and no time limit.
     options: dict[str, Any] = {"preload": "auto", "processes": 0, "timeout": 0}
     if worker.pool_cls == "threads":
@@ -255,7 +265,9 @@ def worker_options(worker: Any, queue_count: int) -> dict[str, Any]:
     # By default, Celery takes from its queues in turn.
     if queue_count > 1 and not _has_strict_queue_order(app):
         options["weights"] = [1] * queue_count
-    return {**options, **app.conf.get("jobqueue_worker", {})}
+        has_own_weights = "weights" in {**own_options, **worker._pool_options}
+        options["urgent_queues_first"] = _has_redis_priorities(worker) and not has_own_weights
+    return {**options, **own_options}
 
 
 def is_broadcast(queue: Any) -> bool:

@@ -8,7 +8,7 @@ tests/applications/frameworks/celery/celery_settings.toml classifies all of Cele
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from typing import Any
 
 from celery import signals
@@ -53,37 +53,6 @@ def find_warnings(app: Any, options: dict[str, Any], runs_beat: bool) -> Iterato
     for name in _UNSENT_SIGNALS + (("beat_init",) if runs_beat else ()):
         if (signal := getattr(signals, name, None)) and signal.receivers:
             yield f"Celery's signal {name} has a receiver, but jobqueue never sends it"
-
-    # Celery's Redis transport looks for each priority in all queues before it tries the next.
-    queues = [queue for queue in app.amqp.queues.consume_from.values() if not is_broadcast(queue)]
-    if len(queues) > 1 and has_redis_broker(app.conf) and (found := _priority_setting(app)):
-        yield (
-            f"jobqueue ignores priorities between queues, although the application sets {found}: "
-            "they order only the tasks of one queue; send the tasks to the same queue, or list the "
-            'queues in order and set the queue_order_strategy "priority"'
-        )
-
-
-def _priority_setting(app: Any) -> str | None:
-    """Names a setting that shows that tasks have priorities. Those of calls cannot be known."""
-    conf = app.conf
-    for name in "task_default_priority", "task_inherit_parent_priority":
-        if conf.get(name):
-            return name
-    if "priority_steps" in conf.broker_transport_options:
-        return "priority_steps"
-    for name in "task_routes", "beat_schedule":
-        if _has_priority(conf.get(name)):
-            return f"a priority in {name}"
-    names = (name for name, task in sorted(app.tasks.items()) if task.priority)
-    return next((f'the priority of "{name}"' for name in names), None)
-
-
-def _has_priority(setting: Any) -> bool:
-    """Searches nested maps and lists, because routes have several forms."""
-    if isinstance(setting, Mapping):
-        return bool(setting.get("priority")) or _has_priority(list(setting.values()))
-    return isinstance(setting, (list, tuple)) and any(map(_has_priority, setting))
 
 
 def _ignored_by_worker(

@@ -3,15 +3,18 @@
 import sys
 from contextlib import contextmanager, suppress
 from pathlib import Path
+from typing import Any
 
 import pytest
 import redis
 from celery import chord
+from celery.exceptions import NotRegistered
 from jobqueue.celery import Celery
 
 sys.path.append(str(Path(__file__).resolve().parent))
 from test_celery_adapter import Project, without_default_store  # noqa: E402, F401
-from test_celery_deployment import redis_process, running, wait_until  # noqa: E402
+from test_celery_deployment import redis_process, redis_url, running, wait_until  # noqa: E402, F401
+from test_celery_settings import call, either, working  # noqa: E402, F401
 
 WORKER = "celery", "-Aoutcomes", "worker", "--concurrency=2", "--logfile=log"
 
@@ -116,3 +119,63 @@ def test_the_report_of_a_time_limit_waits_for_the_backend(project):
         wait_until(lambda: "waiting for the result backend" in read_log(project))
         with local_redis(project):
             assert wait_for_state(project, result.id) == "FAILURE"
+
+
+# ---- tasks that no worker knows ----------------------------------------------------------------
+
+WITHOUT_WAITING = {"jobqueue_worker": {"unknown_handler_timeout": 0}}
+POOLS = "prefork", "threads", "solo"
+
+
+@pytest.mark.parametrize("pool", POOLS)
+def test_an_unknown_task_fails(either: Any, pool: str) -> None:  # noqa: F811
+    either.settings |= WITHOUT_WAITING
+    with working(either, f"--pool={pool}"):
+        error = call(either, "renamed", 1)
+    assert (type(error), error.args) == (NotRegistered, ("renamed",))
+
+
+def test_an_unknown_task_that_cannot_be_decoded_fails(either: Any) -> None:  # noqa: F811
+    either.settings |= WITHOUT_WAITING
+    with working(either):
+        assert isinstance(call(either, "renamed", 1, serializer="pickle"), NotRegistered)
+
+
+def test_an_unknown_task_calls_no_errback(either: Any) -> None:  # noqa: F811
+    either.settings |= WITHOUT_WAITING
+    with working(either):
+        call(either, "renamed", 1, link_error=either.app.signature("say"))
+        call(either, "sleep", 0)
+        call(either, "sleep", 0)  # an errback would precede this task
+    assert either.ledger() == []
+
+
+@pytest.mark.parametrize("pool", POOLS)
+def test_an_unknown_task_fails_its_chord(project: Any, pool: str) -> None:
+    project.settings |= WITHOUT_WAITING | {"backend": local_redis_url(project)}
+    with local_redis(project), Celery(**project.settings) as app:
+        members = [app.signature("total", [[1]]), app.signature("renamed")]
+        chord(members, app.signature("total", task_id="callback"), app=app).delay()
+        app.backend.result_consumer.stop()
+        with running(project, *WORKER, f"--pool={pool}"):
+            assert wait_for_state(project, "callback") == "FAILURE"
+        assert "renamed" in str(app.backend.get_result("callback"))
+
+
+def test_an_unknown_task_does_not_wait_for_busy_threads(project: Any) -> None:
+    project.settings |= WITHOUT_WAITING
+    project.app.send_task("wait_for_gate")
+    with running(project, *WORKER, "--pool=threads"):
+        wait_until(project.ledger)
+        assert isinstance(call(project, "renamed", 1), NotRegistered)
+        (project.directory / "gate").touch()
+
+
+def test_a_cancelled_task_is_left_to_a_worker_that_knows_it(project: Any) -> None:  # rule F6
+    project.settings["jobqueue_worker"] = {"stop_when_empty_for": 1}
+    result = project.app.send_task("fail")
+    project.queue.cancel(result.id)
+    project.run("celery", "-Aeither", "worker", "--concurrency=1")  # lacks the task
+    assert result.state == "PENDING"
+    del project.settings["jobqueue_worker"]
+    project.run_until(lambda: project.ledger() == ["revoked"], *WORKER)

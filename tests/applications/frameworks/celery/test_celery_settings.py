@@ -12,6 +12,7 @@ import tomllib
 from contextlib import contextmanager
 from fnmatch import fnmatchcase
 from pathlib import Path
+from typing import Any
 
 import celery
 import pytest
@@ -156,35 +157,43 @@ def test_root_accepts_pickle_only_if_forced(either, monkeypatch):
     assert worker.returncode != 0
 
 
-PRIORITY_SETTINGS = {
-    "task_default_priority": 5,
-    "task_inherit_parent_priority": True,
-    "broker_transport_options": {"priority_steps": [0, 5]},
-    "task_routes": {"note": {"queue": "mail", "priority": 9}},
-    "task_annotations": {"note": {"priority": 9}},
-    "beat_schedule": {"tick": {"task": "note", "schedule": 3600, "options": {"priority": 9}}},
-}
+def run_backlog(project: Any, *command: str) -> str:
+    """Runs 20 tasks "b" of priority 9 and 10 tasks "U" of priority 0. Returns their order."""
+    for count, letter, queue, priority in (20, "b", "reports", 9), (10, "U", "mail", 0):
+        for _ in range(count):
+            project.app.send_task("say", [letter], queue=queue, priority=priority)
+    project.settings["worker_prefetch_multiplier"] = 1
+    with running(project, *command) as worker:
+        wait_until(lambda: len(project.ledger()) == 30)
+        worker.terminate()
+    return "".join(project.ledger())
 
 
-def warns_of_priorities(project, queues):
-    project.settings["jobqueue_worker"] = {"stop_when_empty": True}
-    output = project.run("celery", "-Aapplication", "worker", "--pool=solo", f"--queues={queues}")
-    return "priorities between queues" in output
+@pytest.mark.parametrize("queues", ["reports,mail", "mail,reports"])
+def test_priorities_act_between_queues(either: Any, queues: str) -> None:  # rule W9
+    order = run_backlog(either, *WORKER, f"--queues={queues}")
+    assert order.rstrip("b").count("b") <= 3, order
 
 
-@pytest.mark.parametrize("name", PRIORITY_SETTINGS)
-def test_a_worker_with_several_queues_warns_of_priority_settings(project, redis_url, name):
-    project.settings |= {"broker": redis_url, name: PRIORITY_SETTINGS[name]}
-    assert warns_of_priorities(project, "mail,reports")
+def test_a_strict_order_of_queues_ignores_priorities(project: Any, monkeypatch: Any) -> None:
+    monkeypatch.setenv("LIBRARY", "jobqueue.celery")
+    project.settings["broker_transport_options"] = {"queue_order_strategy": "priority"}
+    assert run_backlog(project, *WORKER, "--queues=reports,mail") == "b" * 20 + "U" * 10
 
 
-def test_a_worker_with_one_queue_or_no_priorities_does_not_warn(project, redis_url):
-    project.settings["broker"] = redis_url
-    assert not warns_of_priorities(project, "mail,reports")
-    project.settings["task_default_priority"] = 5
-    assert not warns_of_priorities(project, "mail")
-
-
-def test_priorities_need_no_warning_if_the_broker_was_not_redis(project):
-    project.settings["task_default_priority"] = 5
-    assert not warns_of_priorities(project, "mail,reports")
+@pytest.mark.parametrize(
+    "settings, options",
+    [
+        ({"jobqueue_worker": {"weights": [1, 1]}}, []),
+        ({}, ["--weights=1,1"]),
+        ({"broker": "amqp://127.0.0.1:1"}, []),  # only selects RabbitMQ's order
+    ],
+    ids=["setting", "command", "rabbitmq"],
+)
+def test_queues_take_turns_whatever_their_priorities(  # rule W9
+    project: Any, monkeypatch: Any, settings: dict[str, Any], options: list[str]
+) -> None:
+    monkeypatch.setenv("LIBRARY", "jobqueue.celery")
+    project.settings |= {"jobqueue_dsn": project.settings["broker"], **settings}
+    work = "jobqueue", "work", "--app=either:app", "--processes=0", "--queue=reports,mail"
+    assert run_backlog(project, *work, *options)[:20] in ("bU" * 10, "Ub" * 10)
