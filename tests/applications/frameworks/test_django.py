@@ -248,7 +248,7 @@ def test_a_flow_starts_after_the_commit(project, options):
                 create_all("savepoint")
                 transaction.set_rollback(True)
             assert not queue.flows() and not queue.stats("default").backlog
-            pytest.raises(jobqueue.PayloadError, queue.batch, ["a"], then=("b", "x" * 2**21))
+            pytest.raises(jobqueue.PayloadError, queue.batch, ["a"], then=("b", "x" * 2**26))
             pytest.raises(ValueError, queue.graph, {"a": ("a", None, {"after": "a"})})
         with transaction.atomic():
             create_all("rolled back")

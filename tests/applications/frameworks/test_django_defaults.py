@@ -1,7 +1,10 @@
 # SPDX-License-Identifier: MIT
 """With default settings, a Django task behaves as under db_worker (rules C17 and B8)."""
+import os
 import signal
 import time
+import uuid
+from typing import Any
 
 import pytest
 from test_django import on_sqlite, project  # noqa: F401 (a fixture)
@@ -114,6 +117,135 @@ def test_a_hard_stop_uses_the_only_try(project, run, tries, status):  # noqa: F8
     run(
         f"""
         assert backend.get_result(open("started").read()).status == "{status}"
+        """
+    )
+
+
+@on_sqlite
+@pytest.mark.parametrize("task", ["plain", "crash"])
+def test_a_retry_that_is_already_waiting_runs_once(run: Any, task: str) -> None:
+    run(
+        f"""
+        result = {task}.enqueue()
+        work("--tries=3", "--backoff=3600")  # version 0.1.0 had three tries
+        assert (refreshed(result).status, result.attempts) == ("READY", 1)
+        backend.queue.reschedule(result.id, delay=0)
+        work()
+        history = backend.queue.find(result.id).history
+        outcomes = [entry["outcome"] for entry in history if entry["worker"]]
+        assert refreshed(result).status == "FAILED" and outcomes == outcomes[:1] * 2, history
+        """
+    )
+
+
+@on_sqlite
+@pytest.mark.parametrize("was_retried", [False, True])
+def test_a_task_whose_worker_is_killed_does_not_run_again(run: Any, was_retried: bool) -> None:
+    run(
+        f"""
+        result = kill_worker.enqueue(fails_first={was_retried})
+        if {was_retried}:
+            work("--tries=3", "--backoff=3600")
+            backend.queue.reschedule(result.id, delay=0)
+        pytest.raises(subprocess.CalledProcessError, work, "--processes=0", "--lease=1")
+        while not refreshed(result).is_finished:
+            work()
+        assert (result.status, len(notes())) == ("FAILED", 1 + {was_retried}), notes()
+        """
+    )
+
+
+HOUR, TWO_WEEKS = 3600, 14 * 86400
+KEPT_FOR = """
+        def kept_for(id):
+            job = backend.queue.find(id)
+            return round((job.kept_until - job.history[-1]["ended"]).total_seconds(), -2)
+"""
+
+
+@pytest.mark.parametrize("project", ["sqlite", "postgresql", "mariadb"], indirect=True)
+def test_an_sql_store_keeps_a_result_for_two_weeks(run: Any) -> None:
+    run(
+        f"""{KEPT_FOR}
+        result, native_id = echo.enqueue(), native_note.using(track=True).delay(text="a")
+        work()
+        assert (kept_for(result.id), kept_for(native_id)) == ({TWO_WEEKS}, {HOUR})
+        """
+    )
+
+
+@on_sqlite
+@pytest.mark.parametrize(
+    "options, arguments, seconds",
+    [
+        ({"WORKER": {"keep_done": 7200}}, [], 7200),
+        ({"WORKER": {"keep_done": 0}}, [], HOUR),
+        ({"POOLS": {"all": {"keep_done": 7200}}}, [], 7200),
+        ({"TASK_OPTIONS": {"shop.tasks.echo": {"keep_done": 7200}}}, [], 7200),
+        ({}, ["--keep-done=7200"], 7200),
+        ({"DSN": "sqlite:jobs.db?keep_done=0"}, [], HOUR),
+        ({"DSN": "sqlite:jobs.db?history_size=0"}, [], HOUR),
+        ({"DSN": "sqlite:jobs.db?history_size=0&keep_done=7200"}, [], 7200),
+        ({"DSN": "sqlite:jobs.db?history_size=1"}, [], TWO_WEEKS),
+    ],
+)
+def test_the_settings_decide_how_long_a_result_is_kept(
+    project: Any, run: Any, options: Any, arguments: list[str], seconds: int  # noqa: F811
+) -> None:
+    project.options |= options
+    run(
+        f"""{KEPT_FOR}
+        result = echo.enqueue()
+        work(*{arguments})
+        assert kept_for(result.id) == {seconds}, kept_for(result.id)
+        """
+    )
+
+
+@on_sqlite
+def test_redis_keeps_a_result_for_an_hour(project: Any, run: Any) -> None:  # noqa: F811
+    server = os.environ["JOBQUEUE_TEST_REDIS"].partition("?")[0]
+    project.options["DSN"] = f"{server}?prefix={uuid.uuid4().hex}"
+    run(
+        f"""{KEPT_FOR}
+        result = echo.enqueue()
+        work()
+        assert kept_for(result.id) == {HOUR}
+        """
+    )
+
+
+@on_sqlite
+def test_keep_dead_may_be_shorter_than_two_weeks(run: Any) -> None:
+    run(
+        f"""{KEPT_FOR}
+        result = plain.enqueue()
+        work("--keep-dead=7200")
+        assert kept_for(result.id) == 7200
+        """
+    )
+
+
+@pytest.mark.parametrize("project", ["sqlite", "postgresql", "mariadb"], indirect=True)
+def test_large_arguments_and_results_are_stored_in_a_transaction(run: Any) -> None:
+    run(
+        """
+        with transaction.atomic():
+            result = repeat.enqueue("x" * 1_200_000, 2)
+        work()
+        assert len(refreshed(result).return_value) == 2_400_000
+        """
+    )
+
+
+@pytest.mark.parametrize("project", ["mariadb"], indirect=True)
+def test_a_result_that_the_server_refuses_does_not_repeat_the_task(run: Any) -> None:
+    run(
+        """
+        result = repeat.enqueue("x", 40_000_000)
+        work()
+        job = backend.queue.find(result.id)
+        assert (job.state, job.deliveries, bool(job.result_error)) == ("done", 1, True), job.state
         """
     )
 

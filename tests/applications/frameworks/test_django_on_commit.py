@@ -343,7 +343,7 @@ def test_a_store_in_the_transactions_database_is_not_checked(shop):
 def test_a_payload_that_is_too_large_rolls_the_transaction_back(shop):
     shop.run(
         """
-        pytest.raises(jobqueue.PayloadError, order, "x" * 2**21)
+        pytest.raises(jobqueue.PayloadError, order, "x" * 2**26)
         assert notes() == []
         """
     )

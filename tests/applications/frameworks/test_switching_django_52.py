@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
 """Follows doc/switching/db-worker.md, with the database backend of django-tasks."""
+import json
 import os
 import re
 import shutil
@@ -86,3 +87,30 @@ def test_a_task_that_raises_ends_as_under_db_worker(site):  # rule C17
     site.deploy("settings")
     assert observe(JOBQUEUE_WORKER) == expected
     assert site.notes() == ["tried", "tried"]
+
+
+@pytest.fixture(params=["db_worker", "jobqueue"])
+def worker(site: Site, request: pytest.FixtureRequest) -> str:
+    """The command of the worker before or after the switch."""
+    if request.param == "db_worker":
+        return DB_WORKER
+    site.deploy("settings")
+    return JOBQUEUE_WORKER
+
+
+def test_a_large_result_is_kept(site: Site, worker: str) -> None:  # rule C17
+    id = site.evaluate("report.enqueue(1_200_000).id")
+    site.run(worker)
+    assert site.evaluate(f'len(report.get_result("{id}").return_value)') == "1200000"
+
+
+@pytest.mark.parametrize("after_seconds", [0, 5])
+def test_a_running_task_has_its_start(site: Site, worker: str, after_seconds: int) -> None:
+    """Rule C17."""
+    id = site.evaluate(f"look_at_itself.enqueue({after_seconds}).id")
+    site.run(worker)
+    result = f'look_at_itself.get_result("{id}")'
+    start, seen = json.loads(
+        site.evaluate(f"[{result}.started_at.timestamp(), {result}.return_value]")
+    )
+    assert seen == pytest.approx([start, start], abs=2, rel=0)

@@ -22,6 +22,7 @@ from django.conf import settings
 
 from .._arguments.named import apply_edits, named_arguments, positional_names, sensitive_strings
 from ..errors import PayloadError
+from ..queue import Queue
 from ..records import JobInfo, State
 from ..tasks import _mismatch
 from ._api import SUCCESSFUL, tasks
@@ -163,7 +164,24 @@ def result_of_job(task: Any, job: Any, payload: Any, alias: str) -> Any:
     return update(result, enqueued_at=_django_time(job.enqueued_at))
 
 
-def result_of_info(task: Any, info: JobInfo, alias: str) -> Any:
+def start_of_run(queue: Queue, info: JobInfo) -> datetime | None:
+    """Returns when a running job has started, or None for a job in another state.
+
+    Only its worker's heartbeat says so. That lists a job within two seconds, so one that is not
+    listed has just started.
+    """
+    if info.state is not State.RESERVED:
+        return None
+    worker = next((each for each in queue.workers() if each["id"] == info.reserved_by), None)
+    starts = (
+        job["started_at"] for job in (worker["jobs"] if worker else ()) if job["id"] == info.id
+    )
+    return next(starts, datetime.now(UTC))
+
+
+def result_of_info(
+    task: Any, info: JobInfo, alias: str, running_since: datetime | None = None
+) -> Any:
     try:
         result = result_of_job(task, info, info.payload, alias)
     except PayloadError:  # the worker reports it, which makes it one of the result's errors
@@ -171,8 +189,10 @@ def result_of_info(task: Any, info: JobInfo, alias: str) -> Any:
     # History entries without a worker are not attempts, but for example an operator's edits.
     attempts = [entry for entry in info.history if entry["worker"]]
     workers = [entry["worker"] for entry in attempts]
+    starts = [entry["started"] for entry in attempts]
     if info.state is State.RESERVED:
         workers.append(info.reserved_by)
+        starts.append(running_since)
     finished_at = info.died_at
     if info.state is State.DONE and attempts:
         finished_at = attempts[-1]["ended"]
@@ -183,8 +203,8 @@ def result_of_info(task: Any, info: JobInfo, alias: str) -> Any:
     return update(
         result,
         status=tasks.TaskResultStatus(_STATUSES[info.state]),
-        started_at=_django_time(attempts[0]["started"] if attempts else None),
-        last_attempted_at=_django_time(attempts[-1]["started"] if attempts else None),
+        started_at=_django_time(starts[0] if starts else None),
+        last_attempted_at=_django_time(starts[-1] if starts else None),
         finished_at=_django_time(finished_at),
         worker_ids=workers,
         errors=_errors(info),

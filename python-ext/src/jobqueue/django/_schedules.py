@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 # mypy: disable-error-code="import"
-"""Makes Django's TIME_ZONE the default time zone of the project's schedules."""
+"""Gives the project's Queue Django's defaults, such as TIME_ZONE for its schedules."""
 from __future__ import annotations
 
 from typing import Any
@@ -18,7 +18,12 @@ def in_project_zone(options: dict[str, Any]) -> dict[str, Any]:
 
 
 class ProjectQueue(Queue):
-    """A Queue whose schedules default to TIME_ZONE."""
+    """A Queue whose schedules default to TIME_ZONE, and which accepts large values."""
+
+    def __init__(self, dsn: str) -> None:
+        # Django does not limit the size of arguments or results, so allow 64 MiB.
+        defaults = {} if "max_payload=" in dsn else {"max_payload": 64 << 20}
+        super().__init__(dsn, **defaults)
 
     def _schedule(self, name: str, job: Message, options: dict[str, Any], /) -> bool:
         return super()._schedule(name, job, in_project_zone(options))

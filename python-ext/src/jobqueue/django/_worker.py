@@ -41,6 +41,7 @@ if TYPE_CHECKING:
     from .backend import Backend
 
 _LIMIT_NOTE = "from Django's settings"
+_KEEP_RESULTS = 14 * 86400  # the default of prune_db_task_results
 
 
 class DjangoWorker(Worker):
@@ -98,7 +99,7 @@ class DjangoWorker(Worker):
             with _reporting_invalid_options(name, overrides):
                 options = TaskOptions(django_task, overrides.get(name, {}))
                 options.handler.setdefault("async_hook", True)  # runner.failed suits an event loop
-                options.handler |= _like_db_worker(django_task, options.handler)
+                options.handler |= _like_db_worker(django_task, options.handler, self.queue.driver)
                 self.handle(name, handler, failed=runner.failed, **options.handler)
                 if options.schedule:
                     schedule = in_project_zone(options.schedule)
@@ -120,14 +121,16 @@ class DjangoWorker(Worker):
         return super()._run_worker(queues or self._queues, overrides, output)
 
 
-def _like_db_worker(task: Any, options: dict[str, Any]) -> dict[str, Any]:
-    """Returns the handler options that give a Django task one try and no timeout (rule C17).
+def _like_db_worker(task: Any, options: dict[str, Any], driver: str) -> dict[str, Any]:
+    """Returns the handler options for one try, no timeout and a lasting result (rule C17).
 
-    They yield to the options `tries` and `timeout`, wherever those are set.
+    They yield to the options `tries`, `timeout` and `keep_done`, wherever those are set.
     """
     defaults: dict[str, Any] = {"default_timeout": 0, "fail_on_crash": "one_try"}
     if not may_have_steps(task) and not options.get("retry_on"):
         defaults["default_tries"] = 1
+    if driver in ("mysql", "postgresql", "sqlite"):  # the other stores would fill the memory
+        defaults["default_keep_done"] = _KEEP_RESULTS
     return defaults
 
 

@@ -30,6 +30,7 @@ from ._results import (
     message_of,
     new_result,
     result_of_info,
+    start_of_run,
     time_of_ms,
     update,
 )
@@ -244,7 +245,7 @@ class Backend(BaseTaskBackend):
             discover(self.options.get("IMPORTS", ()))
         if info is None or info.name not in declared:
             raise tasks.exceptions.TaskResultDoesNotExist(result_id)
-        return result_of_info(declared[info.name], info, self.alias)
+        return result_of_info(declared[info.name], info, self.alias, start_of_run(queue, info))
 
     def save_metadata(
         self, result_id: str, metadata: dict[str, Any], *args: Any, **kwargs: Any

@@ -1,8 +1,11 @@
 # SPDX-License-Identifier: MIT
 """The tasks of test_django_defaults.py."""
 import logging
+import os
+import signal
 import time
 from pathlib import Path
+from typing import Any
 
 import jobqueue.django
 
@@ -111,3 +114,17 @@ def once(text):
 @jobqueue.django.task(sensitive=["Payees", "order.payment.iban"])
 def pay(payees, order):
     raise ValueError(f"{payees} {order}")
+
+
+@task
+def repeat(text: str, times: int) -> str:
+    return text * times
+
+
+@task(takes_context=True)
+def kill_worker(context: Any, fails_first: bool) -> None:
+    """Needs a worker without children."""
+    if fails_first and context.attempt == 1:
+        note_and_raise()
+    Note.objects.create(text="killed")
+    os.kill(os.getpid(), signal.SIGKILL)
