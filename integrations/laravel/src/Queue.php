@@ -71,6 +71,9 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     /** The longest timeout that the store accepts: one year. */
     private const MAX_TIMEOUT_SECONDS = 31_536_000;
 
+    /** The longest lease that the extension accepts: one day. A longer retry_after counts as this. */
+    private const MAX_LEASE_SECONDS = 86_400;
+
     /** The highest result of finalAttempt() that the extension accepts. */
     private const MAX_FINAL_ATTEMPT = 1_000_000;
 
@@ -125,7 +128,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         private bool $emulatesDatabase,
         private readonly bool $hasSeparateFile,
     ) {
-        $this->retryAfter = (float) ($settings['retry_after'] ?? 90);
+        $this->retryAfter = min((float) ($settings['retry_after'] ?? 90), self::MAX_LEASE_SECONDS);
         $this->tracing = (bool) ($settings['tracing'] ?? false);
         $this->dispatchAfterCommit = (bool) ($settings['after_commit'] ?? false);
         $this->waitsByDefault = !isset($settings['after_commit']) && Store::isOnRedis($settings);

@@ -91,6 +91,33 @@ def test_install_keeps_the_default_queue_and_after_commit_of_the_old_connection(
     assert "queue:work database-old" in output
 
 
+@pytest.mark.parametrize("is_cached", [False, True])
+@pytest.mark.parametrize(
+    "setting, expected", [(None, 1800), ("null", 1800), ("45", 45), ("not installed", 1800)]
+)
+def test_replaced_connection_keeps_its_retry_after(app, monkeypatch, setting, expected, is_cached):
+    """Rule C18 and applications depend on it. A value in config/jobqueue.php takes precedence."""
+    monkeypatch.setenv("DB_QUEUE_RETRY_AFTER", "1800")
+    if setting != "not installed":
+        app.artisan("jobqueue:install", "--store=sqlite")
+    if setting in ("null", "45"):
+        file = app.skeleton / "config/jobqueue.php"
+        file.write_text(
+            file.read_text().replace("return [", f"return ['retry_after' => {setting},")
+        )
+    if is_cached:
+        app.artisan("config:cache")
+    assert app.php("echo config('queue.connections.database.retry_after');") == str(expected)
+
+
+def test_queue_work_accepts_a_retry_after_beyond_the_longest_lease(app, monkeypatch):
+    monkeypatch.setenv("DB_QUEUE_RETRY_AFTER", "999999999")
+    app.artisan("jobqueue:install", "--store=sqlite")
+    app.php("dispatch(job('a'));")
+    app.artisan("queue:work", "--once")
+    assert app.notes() == ["a 1"]
+
+
 def test_the_dashboard_keeps_its_own_content_security_policy(app):
     """A policy that demands a nonce would block the dashboard's script."""
     app.artisan("jobqueue:install")

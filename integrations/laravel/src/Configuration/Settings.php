@@ -156,6 +156,11 @@ final class Settings
             // In a cached configuration, NAME is already switched and NAME-old has the original.
             $connections[$name . self::OLD] ??= $connections[$name];
             $connections[$name] = self::settingsToKeep($connections[$name]) + $fromFile;
+            // Applications read this value too, for example to derive a timeout from it.
+            $retryAfter = $connections[$name . self::OLD]['retry_after'] ?? null;
+            if (is_numeric($retryAfter) && $retryAfter >= 1) {
+                $connections[$name]['retry_after'] ??= $retryAfter;
+            }
         }
         $config->set('queue.connections', $connections);
     }
