@@ -691,6 +691,8 @@ final class JobInternals
     public static function markTimedOut(\JobQueue\Job $job): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
     public static function markNotAttempted(\JobQueue\Job $job): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
     public static function expireIfDead(\JobQueue\Job $job, int $days): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+    public static function storeDoneMark(\JobQueue\Job $job): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+    public static function hasDoneMark(\JobQueue\Job $job): bool { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
     public static function onInterrupt(\JobQueue\Job $job, callable $callback): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
     public static function resetTimeout(\JobQueue\Job $job): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
     public static function mask(\JobQueue\Job $job, #[\SensitiveParameter] string $text): string { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }

@@ -391,6 +391,37 @@ ZEND_METHOD(JobQueue_Internal_JobInternals, expireIfDead)
     jobq_job_expire_if_dead(php_jobq_job_from(Z_OBJ_P(object))->job, (uint8_t)days);
 }
 
+ZEND_METHOD(JobQueue_Internal_JobInternals, storeDoneMark)
+{
+    zval *object;
+    ZEND_PARSE_PARAMETERS_START(1, 1)
+        Z_PARAM_OBJECT_OF_CLASS(object, php_jobq_ce_job)
+    ZEND_PARSE_PARAMETERS_END();
+    php_jobq_job *job = require_no_outcome(object);
+    if (job) {
+        php_jobq_check(jobq_attempt_store_done_mark(job->job));
+    }
+}
+
+ZEND_METHOD(JobQueue_Internal_JobInternals, hasDoneMark)
+{
+    zval *object;
+    ZEND_PARSE_PARAMETERS_START(1, 1)
+        Z_PARAM_OBJECT_OF_CLASS(object, php_jobq_ce_job)
+    ZEND_PARSE_PARAMETERS_END();
+    php_jobq_job *job = require_no_outcome(object);
+    if (!job) {
+        RETURN_THROWS();
+    }
+
+    const int rc = jobq_attempt_has_done_mark(job->job);
+    if (rc < 0) {
+        php_jobq_throw_last();
+        RETURN_THROWS();
+    }
+    RETURN_BOOL(rc);
+}
+
 /* ---- settling a RESERVED job ----------------------------------------------------------------- */
 
 ZEND_METHOD(JobQueue_Job, done)

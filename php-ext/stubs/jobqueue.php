@@ -2497,6 +2497,16 @@ final class JobInternals
     public static function expireIfDead(\JobQueue\Job $job, int $days): void {}
 
     /**
+     * Stores a mark that says that the job is done, in case the worker dies before the handler ends. Call delete() next.
+     *
+     * @throws \JobQueue\QueueException as when a step cannot be stored
+     */
+    public static function storeDoneMark(\JobQueue\Job $job): void {}
+
+    /** Whether an earlier run has stored that mark since the job's last manual retry. */
+    public static function hasDoneMark(\JobQueue\Job $job): bool {}
+
+    /**
      * Sets a callback that runs when the handler is interrupted, before the exception is thrown and so before any catch or
      * finally block. Its first argument is true for a timeout and false for a hard cancel or a shutdown that cannot wait
      * any longer. The second says where the handler is, for RecordedException::applyTrace().

@@ -286,11 +286,35 @@ final class Job extends Base implements JobContract
             $this->container->make('db.transactions')->addCallback(function (): void {
                 // One transaction has committed, but another database connection may still have one open.
                 if (!$this->isInTransaction()) {
+                    rescue($this->storeDoneMark(...)); // The job's work is committed, so it must not fail now.
                     $this->delete();
                 }
             });
-        } else {
-            $this->settleAsFinished();
+
+            return;
+        }
+        // Laravel's handler and this class delete a job when its work is over. After any other call, it may go on.
+        $caller = debug_backtrace(DEBUG_BACKTRACE_IGNORE_ARGS, 2)[1]['class'] ?? null;
+        if ($caller !== CallQueuedHandler::class && $caller !== self::class) {
+            $this->storeDoneMark();
+        }
+        $this->settleAsFinished();
+    }
+
+    /**
+     * A pool stores the outcome only when the job has returned. The mark keeps the job from running again if the whole
+     * worker is killed before that (rule D12). In an outage this throws, like the delete() of Laravel's drivers.
+     */
+    private function storeDoneMark(): void
+    {
+        // A job that has timed out can no longer use the store, and its process is about to end.
+        if (!$this->inPool || !$this->running || $this->failed || $this->timeoutError || $this->hasOutcome()) {
+            return;
+        }
+        try {
+            JobInternals::storeDoneMark($this->native);
+        } catch (LeaseLost $e) {
+            report($e);
         }
     }
 

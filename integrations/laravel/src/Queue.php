@@ -19,6 +19,7 @@ use Illuminate\Support\Arr;
 use Illuminate\Support\Str;
 use JobQueue\ActionIncomplete;
 use JobQueue\DuplicateJob;
+use JobQueue\Internal\JobInternals;
 use JobQueue\Internal\QueueInternals;
 use JobQueue\Laravel\Configuration\Connector;
 use JobQueue\Laravel\Configuration\Settings;
@@ -698,7 +699,9 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         $transactions->noteOuterTransactions();
         $queue = $this->getQueue($queue);
         $this->declareLimits();
-        $job = $this->native()->reserve($queue, $this->retryAfter);
+        while (($job = $this->native()->reserve($queue, $this->retryAfter)) && JobInternals::hasDoneMark($job)) {
+            $job->delete(); // It has called delete() in a pool that was then killed.
+        }
         $job?->keepAlive();
 
         return $job ? new Job($this->container, $this, $job, $transactions) : null;

@@ -8,12 +8,13 @@ calls, such as job().
 import json
 import os
 import shutil
+import signal
 import sqlite3
 import subprocess
 import sys
 import time
 import uuid
-from contextlib import ExitStack, closing
+from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 
 import pytest
@@ -70,6 +71,22 @@ class Command(subprocess.Popen):
 
     def status(self):
         return self.wait(DEADLINE_SECONDS)
+
+    def signal_all(self, number):
+        """Sends a signal to the process and its descendants, whatever their process groups."""
+        pids = [self.pid]
+        for pid in pids:
+            for children in Path(f"/proc/{pid}/task").glob("*/children"):
+                pids += map(int, children.read_text().split())
+        for pid in pids:
+            with suppress(ProcessLookupError):
+                os.kill(pid, number)
+
+    def kill_all(self):
+        """Kills a whole worker, so that none of its processes sees another one end."""
+        self.signal_all(signal.SIGSTOP)
+        self.signal_all(signal.SIGKILL)
+        self.status()
 
     def output(self, status=0):
         assert self.status() == status

@@ -143,6 +143,9 @@ _Static_assert(JOBQ_ENDING_KEY == 'x', "drivers must know the key of an undo req
 /* Holds the job's newest preview (api/steps/preview.c). */
 #define JOBQ__PREVIEW_KEY "v"
 
+/* Holds the fence of the run that has declared the job done (api/steps/done_mark.c). */
+#define JOBQ__DONE_MARK_KEY "f"
+
 /* ---- signals --------------------------------------------------------------------------------- */
 
 /* Replaces the record of a signal that a wait has taken, so that its number is not used again. */

@@ -433,12 +433,14 @@ int jobq__steps_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *w
 
 int jobq__steps_write_uncached(jobq_job *job, const jobq_kv *writes, size_t count)
 {
+    jobq__step_clock unused_clock;
+    jobq__step_clock *clock = job->steps ? &job->steps->clock : &unused_clock;
     jobq_attachments call = {.writes = writes};
     int rc = 0;
 
     while (rc == 0 && count > 0) {
         call.write_count = count < JOBQ_ATTACHMENT_MAX_WRITES ? count : JOBQ_ATTACHMENT_MAX_WRITES;
-        rc = call_store(job, &job->steps->clock, &call);
+        rc = call_store(job, clock, &call);
         call.writes += call.write_count;
         count -= call.write_count;
     }

@@ -133,7 +133,7 @@ typedef struct {
  * after a temporary store error. */
 int jobq__steps_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *write);
 /* Writes any number of attachments in order. The cache is not updated, so call jobq__steps_load
- * afterwards. */
+ * afterwards. The steps need not have been loaded before. */
 int jobq__steps_write_uncached(jobq_job *job, const jobq_kv *writes, size_t count);
 /* Makes one attempt to replace the job's preview. The write that ends the step's try deletes it. */
 int jobq__steps_write_preview(jobq_job *job, const jobq__begun_step *step, jobq_slice encoded);

@@ -232,6 +232,11 @@ final class PoolWorker extends Worker
         $this->interruptibleJob = $job = new Job($this->app, $this->driver, $native, $this->transactions, inPool: true);
         $this->jobsProcessed++;
         try {
+            if (JobInternals::hasDoneMark($native)) {
+                $job->delete(); // Laravel's drivers would not have delivered it again, so it raises no events.
+
+                return null;
+            }
             $this->raiseAfterJobPopEvent($this->connectionName, $job);
             $this->runJob($job, $this->connectionName, $this->workerOptions);
         } catch (\Throwable $e) {

@@ -107,5 +107,15 @@ typedef struct {
  * The call may be repeated. @since 0.1 */
 JOBQ_API int jobq_attempt_check_undos(jobq_job *job, jobq_undo_end *end_out);
 
+/* Stores a mark that says that the job is done, for a framework whose handlers may delete their job
+ * and then go on working. A worker stores an outcome only when the handler ends, so the outcome is
+ * lost if the worker dies first. Set the outcome DONE next. Errors are those of storing a step.
+ * @since 0.3 */
+JOBQ_API int jobq_attempt_store_done_mark(jobq_job *job);
+/* Returns 1 if an earlier run has stored that mark since the job's last manual retry, or else 0 or
+ * an error code. The caller then completes the job without running it. Most deliveries need no
+ * store call for this. @since 0.3 */
+JOBQ_API int jobq_attempt_has_done_mark(jobq_job *job);
+
 JOBQ_END_DECLS
 #endif
