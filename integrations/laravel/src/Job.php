@@ -21,6 +21,7 @@ use JobQueue\JobTimeout;
 use JobQueue\JobUndone;
 use JobQueue\Laravel\Database\TransactionGuard;
 use JobQueue\Laravel\Execution\GuardedCallQueuedHandler;
+use JobQueue\Laravel\Execution\OverlapLocks;
 use JobQueue\Laravel\Execution\RetryDeadline;
 use JobQueue\Laravel\Failure\FailedJobTable;
 use JobQueue\Laravel\Failure\PermanentFailure;
@@ -178,6 +179,8 @@ final class Job extends Base implements JobContract
     private function fireGuarded(array $arguments): void
     {
         $this->fired = $this->running = true;
+        $outerJob = OverlapLocks::$runningJob; // A job may run a worker of its own.
+        OverlapLocks::$runningJob = $this;
         try {
             $this->deleteStaleFailedRow();
             try {
@@ -199,6 +202,7 @@ final class Job extends Base implements JobContract
 
             throw $e;
         } finally {
+            OverlapLocks::$runningJob = $outerJob;
             $this->endRun();
             if ($this->isSuspended()) {
                 $this->releaseInStore(0);
@@ -449,8 +453,13 @@ final class Job extends Base implements JobContract
         if ($this->running) {
             $this->endRun();
         }
-        $elapsed = (hrtime(true) - $this->reservedAtNs) / 1e9;
-        $this->releaseInStore($this->driver->retryAfter - $elapsed);
+        $this->releaseInStore($this->driver->retryAfter - $this->elapsedSeconds());
+    }
+
+    /** @internal The time since this process got the job. */
+    public function elapsedSeconds(): float
+    {
+        return (hrtime(true) - $this->reservedAtNs) / 1e9;
     }
 
     /**

@@ -8,6 +8,7 @@ namespace JobQueue\Laravel;
 use Illuminate\Contracts\Foundation\Application;
 use Illuminate\Queue\Events;
 use JobQueue\Laravel\Database\TransactionGuard;
+use JobQueue\Laravel\Execution\OverlapLocks;
 use JobQueue\Laravel\Failure\DeadJob;
 use JobQueue\Laravel\Failure\DeadJobExpiry;
 use JobQueue\Laravel\Failure\DeadJobTrimmer;
@@ -77,6 +78,7 @@ final class WorkerListeners
         }
         if (!$this->connections) {
             $this->listenToEveryJob();
+            OverlapLocks::register();
         }
         $this->connections[$connection] = true;
         (new DeadJobTrimmer($this->app))->atStart($connection);

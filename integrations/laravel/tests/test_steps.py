@@ -326,10 +326,13 @@ def test_fail_on_timeout_fails_the_step_instead_of_the_job(app):
 
 
 def test_killed_step_does_not_keep_its_overlap_lock(app):
+    """Nothing sees queue:work die, so there the lock has to expire (rule C18)."""
     app.redeliver_soon()
+    app.configure({"app.lock_seconds": 2 if app.worker == DRIVER else 0})
     app.php(
         r"""
-        $middleware = [new Illuminate\Queue\Middleware\WithoutOverlapping('order')];
+        $lock = new Illuminate\Queue\Middleware\WithoutOverlapping('order');
+        $middleware = [$lock->expireAfter(config('app.lock_seconds'))];
         dispatch(durable('a', tries: 2, middleware: $middleware, body: function ($job) {
             try {
                 $job->step('ship', fn () => record('ship') ?? crash());

@@ -14,6 +14,7 @@ from recent_php import ROOT, build_recent_php
 FILES = "test_isolation.py", "test_transactions.py", "test_dead_jobs.py", "test_retry_commands.py"
 FILES += "test_fallback.py", "test_switching.py", "horizon/test_horizon.py"
 FILES += "test_production_settings.py", "test_holds.py", "test_random_requests.py"
+FILES += "test_overlap_locks.py", "test_deleted_jobs.py"
 
 
 def test_laravel_13():

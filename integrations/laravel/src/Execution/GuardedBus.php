@@ -9,7 +9,6 @@ use Illuminate\Contracts\Bus\Dispatcher;
 use JobQueue\Laravel\Database\TransactionGuard;
 use JobQueue\Laravel\Job;
 use JobQueue\Laravel\Steps\EncryptedStep;
-use JobQueue\Laravel\Steps\OverlapLocks;
 use JobQueue\Laravel\StepValue;
 
 /**
@@ -20,19 +19,15 @@ use JobQueue\Laravel\StepValue;
  */
 final class GuardedBus
 {
-    /** @param OverlapLocks|null $locks the job's WithoutOverlapping locks, if it must recover them after a crash */
     public function __construct(
         private readonly Dispatcher $bus,
         private readonly TransactionGuard $transactions,
         private readonly Job $job,
-        private readonly ?OverlapLocks $locks,
     ) {}
 
     public function dispatchNow(mixed ...$arguments): mixed
     {
-        $result = $this->locks
-            ? $this->locks->whileHeld(fn() => $this->callHandle($arguments))
-            : $this->callHandle($arguments);
+        $result = $this->callHandle($arguments);
         $this->keepResultForParent($result);
 
         return $result;

@@ -17,7 +17,6 @@ use JobQueue\Laravel\Job;
 use JobQueue\Laravel\Payload\JobArguments;
 use JobQueue\Laravel\Payload\Payload;
 use JobQueue\Laravel\Payload\SerializedJob;
-use JobQueue\Laravel\Steps\OverlapLocks;
 use JobQueue\Laravel\Steps\ResumedJobPipeline;
 
 /**
@@ -128,13 +127,10 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
     /** @param object $command */
     protected function dispatchThroughMiddleware(JobContract $job, $command, mixed ...$arguments)
     {
-        $locks = Job::hasSteps($command) ? new OverlapLocks($command, $this->job()->getJobId()) : null;
-        $locks?->releaseAbandoned();
-
         // After the last middleware, Laravel calls handle() through $this->dispatcher.
         $bus = $this->dispatcher;
         // @phpstan-ignore assign.propertyType (GuardedBus forwards the other methods with __call)
-        $this->dispatcher = new GuardedBus($bus, $this->transactions, $this->job(), $locks);
+        $this->dispatcher = new GuardedBus($bus, $this->transactions, $this->job());
         try {
             $pipeline = ResumedJobPipeline::of($this->job(), $command);
             $result = $pipeline

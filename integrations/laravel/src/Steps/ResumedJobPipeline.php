@@ -62,7 +62,7 @@ final class ResumedJobPipeline
     }
 
     /** @return array<mixed> */
-    public static function middlewareOf(object $command): array
+    private static function middlewareOf(object $command): array
     {
         $declared = method_exists($command, 'middleware') ? $command->middleware() : [];
 
