@@ -155,6 +155,21 @@ def test_a_task_whose_worker_is_killed_does_not_run_again(run: Any, was_retried:
     )
 
 
+@on_sqlite
+def test_rescheduling_the_task_of_a_killed_worker_does_not_repeat_it(run: Any) -> None:
+    run(
+        """
+        result = kill_worker.enqueue(fails_first=False)
+        pytest.raises(subprocess.CalledProcessError, work, "--processes=0", "--lease=1")
+        while refreshed(result).status != "READY":
+            work("--queue=mail", "--stop-when-empty-for=2")  # only rescues the job
+        backend.queue.reschedule(result.id, delay=0)
+        work()
+        assert (refreshed(result).status, notes()) == ("FAILED", ["killed"])
+        """
+    )
+
+
 HOUR, TWO_WEEKS = 3600, 14 * 86400
 KEPT_FOR = """
         def kept_for(id):
