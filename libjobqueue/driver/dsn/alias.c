@@ -294,7 +294,11 @@ static void translate_sqlite_path(jobq_driver_config *config)
     const bool is_our_scheme = strcmp(config->scheme, "sqlite") == 0;
     const bool has_double_slash = config->host.p != NULL;
 
-    if (!is_our_scheme && has_double_slash && config->path.n > 0)
+    if (!has_double_slash || config->path.n == 0)
+        return;
+    if (is_our_scheme)
+        config->path_looks_relative = ((const char *)config->path.p)[1] != '/';
+    else
         config->path = jobq__slice((const char *)config->path.p + 1, config->path.n - 1);
 }
 

@@ -17,6 +17,8 @@ typedef struct {
     const char *scheme; /* "sqlite" */
     /* Percent-decoded parts of the DSN. After a host, `path` has no leading slash. */
     jobq_slice user, password, host, path;
+    /* The DSN is like sqlite:///app.db, whose path other libraries read as relative. */
+    bool path_looks_relative;
     int port;     /* 0 = default */
     bool migrate; /* create and migrate the schema when needed */
     int64_t read_timeout_ms;

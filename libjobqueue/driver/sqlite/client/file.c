@@ -239,6 +239,25 @@ void jobq__sqlite_remove_orphaned_wal(const sqlite_store *store)
     close(fd);
 }
 
+/* Whoever writes sqlite:///app.db or sqlite:///./app.db almost always means a relative path. In a
+ * container, root could create the file, and the jobs would be outside the application's volume. */
+static int reject_new_file_in_root(const sqlite_store *store)
+{
+    const char *name = store->path + strlen(store->directory);
+    struct stat directory, root;
+
+    if (!store->config->path_looks_relative || has_access(store->path, F_OK) ||
+        stat(store->directory, &directory) != 0 || stat("/", &root) != 0)
+        return 0;
+    if (directory.st_dev != root.st_dev || directory.st_ino != root.st_ino)
+        return 0;
+    return jobq__error_set_driver(
+        JOBQ_ECONF, JOBQ__FATAL, "sqlite", 0,
+        "sqlite: cannot create /%s: the path in sqlite:///PATH is absolute; write sqlite:%s for a "
+        "relative path, or sqlite:/%s if the file belongs in the root directory",
+        name, name, name);
+}
+
 int jobq__sqlite_prepare_file(sqlite_store *store, bool create)
 {
     struct stat st;
@@ -251,6 +270,8 @@ int jobq__sqlite_prepare_file(sqlite_store *store, bool create)
             "process could corrupt the file; use Redis, PostgreSQL or MariaDB");
     jobq__sqlite_set_paths(store); /* a link may have changed since the last connection */
     rc = check_file_system(store);
+    if (rc == 0)
+        rc = reject_new_file_in_root(store);
     if (rc < 0)
         return rc;
 
