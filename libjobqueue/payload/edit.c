@@ -462,6 +462,34 @@ static int restore_masked_values(const jobq__editor *editor, jobq__entry *entry)
         entry->name);
 }
 
+static bool was_value(const jobq__entry *entry, jobq_slice text)
+{
+    char digits[JOBQ__INTEGER_TEXT_SIZE];
+    jobq_slice encoded = entry->value;
+    jobq__value old;
+
+    if (!jobq__value_take_unwrapped(&encoded, &old))
+        return false;
+    if (old.token.kind == JOBQ_INT || old.token.kind == JOBQ_UINT)
+        return jobq__text_is(jobq__token_format_integer(&old.token, digits), text.p, text.n);
+    return old.token.kind == JOBQ_STR &&
+           jobq__text_is(text, old.token.as.text.p, old.token.as.text.n);
+}
+
+bool jobq__editor_keeps_value(const jobq__editor *editor, jobq_slice text)
+{
+    bool found = false;
+
+    for (size_t i = 0; i < editor->arguments.count; i++) {
+        if (!was_value(&editor->arguments.items[i], text))
+            continue;
+        if (is_changed(&editor->arguments.items[i]))
+            return false;
+        found = true;
+    }
+    return found;
+}
+
 int jobq__editor_finish(jobq__editor *editor, jobq_slice *body_out, jobq_slice *names_out)
 {
     int rc = 0;

@@ -44,6 +44,8 @@ bool jobq__editor_shows(const jobq__editor *editor, const jobq__entry *entry);
 int jobq__editor_assign(jobq__editor *editor, const char *assignment);
 /* Applies an edited result of jobq__editor_to_json. Fails with JOBQ_EINVAL if it is invalid. */
 int jobq__editor_apply_json(jobq__editor *editor, jobq_slice json);
+/* Whether some argument was this string or integer, and no such argument has been changed. */
+bool jobq__editor_keeps_value(const jobq__editor *editor, jobq_slice text);
 /* Gets the new body as MessagePack, and the names of the changed arguments as text. A
  * "(hidden)" that an edit has left in its place stands for the real value. */
 int jobq__editor_finish(jobq__editor *editor, jobq_slice *body_out, jobq_slice *names_out);

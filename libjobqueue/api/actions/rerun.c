@@ -67,8 +67,26 @@ static int check_payload(const jobq_info *job)
 
 /* ---- drafts ---------------------------------------------------------------------------------- */
 
+/* A job keeps its unique key, because only the application can derive another. If "send:42" were
+ * edited to send invoice 43, a push for invoice 42 would be dropped as its duplicate. A derived key
+ * is JOB_NAME:VALUE, where the value may be a digest of any arguments (rule A13). */
+static int check_unique_key(const jobq_record *job, const jobq__editor *editor)
+{
+    const char *key = job->unique.p;
+    const size_t start = job->name.n + strlen(":");
+
+    if (job->unique.n < start || memcmp(key, job->name.p, job->name.n) != 0 ||
+        key[job->name.n] != ':')
+        return 0;
+    if (jobq__editor_keeps_value(editor, jobq__slice(key + start, job->unique.n - start)))
+        return 0;
+    return refuse("its unique key stands for the old arguments, so a later push with those would "
+                  "count as a duplicate; push a new job instead");
+}
+
 /* Applies the operator's changes to the arguments, and encodes the body again as MessagePack. */
-static int edit_draft(jobq_queue *queue, job_draft *draft, const jobq_edit *edit)
+static int edit_draft(jobq_queue *queue, const jobq_record *job, job_draft *draft,
+                      const jobq_edit *edit)
 {
     jobq__editor editor;
     int rc = jobq__editor_open(&editor, &draft->arena, &draft->header, draft->body);
@@ -81,6 +99,8 @@ static int edit_draft(jobq_queue *queue, job_draft *draft, const jobq_edit *edit
         return rc;
 
     rc = jobq__editor_finish(&editor, &draft->body, &draft->changed_names);
+    if (rc == 0 && draft->changed_names.n > 0)
+        rc = check_unique_key(job, &editor);
     if (rc < 0)
         return rc;
     draft->header.format = JOBQ_FORMAT_MSGPACK;
@@ -97,7 +117,9 @@ static int begin_draft(jobq_queue *queue, const jobq_info *job, const jobq_edit 
     const int rc = jobq__header_read(job->record->header, &draft->arena, &draft->header);
 
     draft->body = job->record->body;
-    return rc == 0 && (edit->json || edit->assignment_count) ? edit_draft(queue, draft, edit) : rc;
+    if (rc != 0 || !(edit->json || edit->assignment_count))
+        return rc;
+    return edit_draft(queue, job->record, draft, edit);
 }
 
 static int encode_header(job_draft *draft, bool is_idempotent, jobq_slice *out)

@@ -8,7 +8,7 @@ import pytest
 from serving import PROGRAM
 from stores import STORES
 
-from jobqueue import Worker
+from jobqueue import Worker, task
 
 on_every_store = pytest.mark.parametrize("dsn", STORES, indirect=True)
 SECRET = "jq1.0123abcd." + "A" * 44
@@ -281,3 +281,31 @@ def test_pending_undos_refuse_an_edit(queue, cli):
     id = queue.push("mail", PAYLOAD)
     run_with_step(queue, undo=lambda: None)
     assert "pending undos" in cli("retry", id, "--set=customer=43", "--fresh", status=1)
+
+
+# ---- derived unique keys
+
+
+def dead_task(queue, unique, **arguments):
+    send = task("mail", unique=unique)(lambda invoice, copies: None)
+    id = send.push(queue, **arguments).id
+    queue.reserve().fail("no")
+    return id
+
+
+@pytest.mark.parametrize("command", ["retry", "rerun"])
+@pytest.mark.parametrize(
+    "unique, invoice", [("invoice", 42), ("invoice", "A-42"), ("invoice", 1), (True, 42)]
+)
+def test_an_edit_that_outdates_the_unique_key_is_refused(queue, cli, command, unique, invoice):
+    """The job would swallow the next push for the old invoice."""
+    id = dead_task(queue, unique, invoice=invoice, copies=1)
+    assert "push a new job" in cli(command, id, "--set=invoice=43", status=1)
+    assert queue.stats("default").ready == 0
+
+
+@pytest.mark.parametrize("invoice", [42, "A-42"])
+def test_an_argument_that_is_not_in_the_unique_key_can_be_edited(queue, cli, invoice):
+    id = dead_task(queue, "invoice", invoice=invoice, copies=1)
+    cli("retry", id, "--set=copies=2")
+    assert queue.reserve().payload == {"invoice": invoice, "copies": 2}
