@@ -391,7 +391,7 @@ static const jobq__command commands[] = {
         .arguments = "[SOURCE_DSN] TARGET_DSN",
         .summary = "copy the whole store into an empty one of any kind",
         .details = "Stop the workers and producers first. The source, by default the current "
-                   "store, is not changed. If the copy is interrupted, run it again.",
+                   "store, is paused afterwards. If the copy is interrupted, run it again.",
         .if_missing = JOBQ__IF_MISSING_FAIL,
         .min_args = 1,
         .max_args = 2,

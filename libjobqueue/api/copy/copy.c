@@ -17,6 +17,7 @@
 
 #include "api/copy/copy_jobs.h"
 #include "api/copy/store_walk.h"
+#include "core/control/pauses.h"
 #include "driver/common/schema.h"
 #include "driver/store/store.h"
 #include "orchestration/coordinator/catch_up.h"
@@ -27,6 +28,7 @@ enum { LOCK_MS = 60000 };
 enum { CATCH_UP_TIMEOUT_MS = 60000 }; /* for each queue in apply_deferred_pushes */
 
 static const char marker_key = JOBQ__KEY_COPY;
+static const char source_note[] = "its jobs were copied to another store, and would run twice";
 
 /* Of the internal queues, those of failure hooks have only jobs. */
 static bool can_have_kv_records(jobq_slice queue)
@@ -466,6 +468,14 @@ static int copy_queue(jobq__stored_queue source, void *context)
 
 /* ---- step 5: finishing ----------------------------------------------------------------------- */
 
+/* Whether an earlier copy has set this pause. It says nothing about the jobs in a new target. */
+static bool is_pause_of_source(const jobq_pause *pause)
+{
+    const char *note = jobq__attribution_decode(pause->attribution).note;
+
+    return !pause->queue.p && note && strcmp(note, source_note) == 0;
+}
+
 static int copy_pauses(jobq__store *source, jobq__store *target, bool *has_global_pause)
 {
     jobq_batch memory = {0};
@@ -478,6 +488,8 @@ static int copy_pauses(jobq__store *source, jobq__store *target, bool *has_globa
                                       .ttl_ms = pause->until_ms ? pause->until_ms - read.now_ms : 0,
                                       .attribution = pause->attribution};
 
+        if (is_pause_of_source(pause))
+            continue;
         *has_global_pause |= !pause->queue.p;
         rc = pause_or_resume(target, request);
     }
@@ -511,7 +523,7 @@ static int finish_target(jobq__store *source, jobq__store *target)
     return pause_or_resume(target, (jobq_control){.action = JOBQ_CONTROL_RESUME});
 }
 
-/* ---- entry point ----------------------------------------------------------------------------- */
+/* ---- entry points ---------------------------------------------------------------------------- */
 
 int jobq__copy(jobq__store *source, jobq__store *target, jobq__copy_progress *progress,
                void *user_data, jobq__contents *contents_out)
@@ -531,4 +543,20 @@ int jobq__copy(jobq__store *source, jobq__store *target, jobq__copy_progress *pr
     rc = rc ? rc : finish_target(source, target);
     jobq__job_copier_free(&copier);
     return rc;
+}
+
+int jobq__copy_pause_source(jobq_queue *source)
+{
+    jobq_batch memory = {0};
+    jobq_control read = {.action = JOBQ_CONTROL_READ, .out = &memory};
+    const int rc = jobq__store_control(source->store, &read);
+    bool is_paused = false; /* an operator's pause keeps its note */
+
+    for (const jobq_pause *pause = read.pauses; pause && rc == 0; pause = pause->next)
+        is_paused |= !pause->queue.p && pause->until_ms == 0;
+    jobq__batch_free(&memory);
+    if (rc < 0 || is_paused)
+        return rc;
+    return jobq__pause_store(source, /* all queues */ jobq__slice(NULL, 0), /* ttl_ms */ 0,
+                             (jobq_attribution){.note = source_note});
 }

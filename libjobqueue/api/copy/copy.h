@@ -7,6 +7,7 @@
 #define JOBQ_API_COPY_COPY_H
 
 #include "api/copy/copy_jobs.h"
+#include "core/queue.h"
 #include "driver/driver.h"
 
 /* The number of jobs in a store by state. `records` counts everything else: key-value records,
@@ -23,6 +24,9 @@ typedef struct {
  * JOBQ_EBUSY if either has a live worker or was changed during the copy, or an error of a store. */
 int jobq__copy(jobq__store *source, jobq__store *target, jobq__copy_progress *progress,
                void *user_data, jobq__contents *contents_out);
+/* Call after a copy, so that a worker which still uses the source repeats no job. Returns 0 or an
+ * error code, as for a read-only store. */
+int jobq__copy_pause_source(jobq_queue *source);
 /* If the store is an unfinished copy, sets *at_ms_out to when that began, and otherwise to 0. */
 int jobq__copy_read_marker(jobq__store *store, int64_t *at_ms_out);
 

@@ -54,11 +54,24 @@ static void print_contents(const jobq__cli *cli, const jobq__contents *contents)
     jobq__json_int(cli->json, "records", contents->records);
     if (jobq__cli_prints_text(cli))
         printf("both stores have %lld waiting, %lld dead, %lld cancelled and %lld done jobs, and "
-               "%lld records of flows, schedules, limits and callbacks\n"
-               "switch every process to the new store: a worker on the old one would repeat jobs\n",
+               "%lld records of flows, schedules, limits and callbacks\n",
                (long long)contents->waiting, (long long)contents->dead,
                (long long)contents->cancelled, (long long)contents->done,
                (long long)contents->records);
+}
+
+/* The copy is complete even if this fails, as it does for a user who may only read the source. */
+static void pause_source(jobq__cli *cli, jobq_queue *source)
+{
+    const bool is_paused = jobq__copy_pause_source(source) >= 0;
+
+    jobq__json_bool(cli->json, "source_paused", is_paused);
+    if (!is_paused)
+        jobq__cli_notice(cli, "cannot pause the old store, so a worker on it would repeat jobs: %s",
+                         jobq_error_message(jobq_error_last()));
+    else if (jobq__cli_prints_text(cli))
+        puts("the old store is now paused: switch every process to the new one, or go back with "
+             "\"resume --all\" on the old one");
 }
 
 /* The arguments are [SOURCE_DSN] TARGET_DSN. Without the first, the current store is the source. */
@@ -85,10 +98,12 @@ int jobq__cmd_copy(jobq__cli *cli)
         rc = jobq__copy(source ? source->store : cli->queue->store, target->store, show_progress,
                         &progress, &contents);
 
-    if (rc < 0)
+    if (rc < 0) {
         code = jobq__cli_fail(cli);
-    else
+    } else {
         print_contents(cli, &contents);
+        pause_source(cli, source ? source : cli->queue);
+    }
     jobq_queue_free(source);
     jobq_queue_free(target);
     return code;

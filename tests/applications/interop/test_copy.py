@@ -313,8 +313,9 @@ def test_timed_pause_keeps_its_end(store, file, paused):
     source = Queue(file)
     source.push("note")
     source.pause(paused, 3600)
+    end = read_pause_end(file)
     copy(file, store)
-    assert abs(read_pause_end(store) - read_pause_end(file)) < timedelta(minutes=5)
+    assert abs(read_pause_end(store) - end) < timedelta(minutes=5)
 
 
 def test_timed_pauses_of_some_jobs_keep_their_ends(store, file):
@@ -355,3 +356,33 @@ def test_group_keeps_its_order_after_a_pause_of_some_of_its_jobs(stores):
     target.resume("default", tag="odd")
     target.resume("default", tag="even")
     assert run_in_order(stores[1], 6) == list(range(6))
+
+
+def test_worker_on_the_source_repeats_no_job(stores):
+    Queue(stores[0]).push("note", "once")
+    assert "the old store is now paused" in copy(*stores)
+    assert (drain(stores[0]), drain(stores[1])) == (Counter(), Counter(["once"]))
+
+
+def test_source_can_be_resumed(store, file):
+    Queue(store).push("note", "once")
+    copy(store, file)
+    subprocess.check_call([os.environ["JOBQUEUE_BIN"], "resume", "--all", f"--dsn={store}"])
+    assert drain(store) == Counter(["once"])
+
+
+@pytest.mark.parametrize("was_paused", [False, True])
+def test_second_copy_has_only_an_operators_pause(store, file, tmp_path, was_paused):
+    Queue(store).push("note")
+    if was_paused:
+        Queue(store).pause(None)
+    copy(store, f"sqlite:{tmp_path}/first.db")
+    copy(store, file)
+    assert Queue(file).stats("default").paused == was_paused
+
+
+def test_failed_copy_does_not_pause_the_source(store, file):
+    Queue(store).push("note")
+    Queue(file).push("note")
+    copy(store, file, 2)
+    assert not Queue(store).stats("default").paused
