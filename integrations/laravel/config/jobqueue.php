@@ -5,7 +5,7 @@
 return [
     // The connections of config/queue.php that use jobqueue. List the QUEUE_CONNECTION of production.
     // Run their earlier jobs with: php artisan queue:work NAME-old
-    // Emptying this list keeps the store. Before any other change, set "store".
+    // Emptying this list keeps the store if QUEUE_CONNECTION is in it. Before any other change, set "store".
     'replaces' => [],
 
     // Where jobs are kept. null is the database or Redis connection of the replaced queue, or else of the default one.

@@ -156,6 +156,20 @@ def test_a_database_that_applications_may_share_is_refused(on_server, monkeypatc
     assert app.php("dispatch(job('a')); echo Queue::size();") == "1"
 
 
+@pytest.mark.parametrize("on_server", ["postgres", "mariadb"], indirect=True)
+def test_an_application_with_its_own_queue_table_must_name_its_store(on_server, monkeypatch):
+    """Rule B13."""
+    app = on_server  # noqa: F811
+    app.artisan("jobqueue:install")
+    app.php("dispatch(job('a'));")
+
+    monkeypatch.setenv("DB_QUEUE_TABLE", "staging_jobs")
+    assert '"staging_jobs"' in app.start("jobqueue:work", "--stop-when-empty").output(2)
+
+    monkeypatch.setenv("JOBQUEUE_STORE", "database:server")
+    assert app.php("echo Queue::size();") == "1"
+
+
 @pytest.mark.parametrize("on_server", ["postgres"], indirect=True)
 def test_staging_neither_sees_nor_deletes_the_jobs_of_production(on_server, monkeypatch):
     app, search_path = on_server, "database.connections.server.search_path"  # noqa: F811

@@ -22,6 +22,7 @@ use JobQueue\Secret;
  *     dsn?: ?string,
  *     queue?: ?string,
  *     connection?: ?string,
+ *     table?: ?string,
  *     retry_after?: numeric|null,
  *     options?: array{schema?: ?string, ...<string, mixed>}|null,
  *     limits?: array<array<string, mixed>>|null,

@@ -141,6 +141,8 @@ final class Store
         // The application's tables are in the first schema of a path such as "public, extensions".
         $schema = $isPostgres ? Str::match('/[^\s,"\']+/', implode(',', (array) $searchPath)) : '';
         if (!$prefix && in_array($schema, ['', 'public'], true)) {
+            $this->refuseOwnQueueTable($name);
+
             return;
         }
 
@@ -153,6 +155,31 @@ final class Store
             "Invalid configuration: the database connection [$name] has $cause, which does not apply to jobqueue's " .
                 "tables. Applications in that database would run each other's jobs. " .
                 "Set $remedy that holds no other application's jobs.",
+        );
+    }
+
+    /**
+     * DB_QUEUE_TABLE can keep applications apart in the same way. More often, it only frees the name "jobs" for another
+     * table, so an explicit `store` is enough to confirm that the application has the database to itself.
+     */
+    private function refuseOwnQueueTable(string $database): void
+    {
+        $tables = [];
+        foreach (Settings::connections($this->app) as $config) {
+            $isStock = ($config['driver'] ?? null) === 'database';
+            if ($isStock && ($config['connection'] ?? null ?: $this->bootConfig['default']) === $database) {
+                $tables[] = $config['table'] ?? 'jobs';
+            }
+        }
+        if (!$tables || in_array('jobs', $tables, true) || filled($this->app->make('config')->get('jobqueue.store'))) {
+            return;
+        }
+
+        throw new \InvalidArgumentException(
+            "Invalid configuration: the queue table \"$tables[0]\" does not apply to jobqueue. Applications that " .
+                "share the database [$database] would run each other's jobs. If this is the only one, set " .
+                "JOBQUEUE_STORE=database:$database (\"store\" in config/jobqueue.php). Otherwise, set JOBQUEUE_DSN " .
+                "or, on PostgreSQL, JOBQUEUE_SCHEMA to a place that holds no other application's jobs.",
         );
     }
 
