@@ -143,6 +143,8 @@ def split_options(
         reject_generator(failed, f'the failure hook of "{name}"')
     if "maps" in options:
         raise ValueError('unknown option "maps": it applies only to PHP handlers')
+    if "timeout" in options and options["timeout"] is None:
+        options["timeout"] = 0  # no timeout, as elsewhere in Python; the library would ignore None
     return failed, options
 
 
@@ -396,8 +398,9 @@ def task(name: str | None = None, **options: Unpack[TaskOptions]) -> _Decorator:
     The name of its jobs defaults to MODULE.FUNCTION. Give a name if the function may be renamed or
     moved while jobs are queued, or if another language pushes them.
 
-    Handler options, such as tries, timeout and backoff, are read when a job runs. Push options,
-    such as queue, delay, priority and track, are fixed when it is pushed. These use the arguments:
+    Handler options, such as tries, timeout and backoff, are read when a job runs. timeout=None
+    means no timeout. Push options, such as queue, delay, priority and track, are fixed when the job
+    is pushed. These use the arguments:
 
     - `unique` names the parameter whose value forms the unique key. True means all arguments.
     - `debounce` delays the job by that time, and a push with the same unique key replaces it.

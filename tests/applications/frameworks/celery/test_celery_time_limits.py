@@ -77,3 +77,10 @@ def test_a_task_that_always_times_out_fails_after_its_last_try(
         call(either, "sleep", 0)
     reports = ["errback", "task_failure"] * reports_of_a_time_limit
     assert either.ledger() == ["started"] * 3 + (reports if HAS_SEPARATE_SETTINGS else ["errback"])
+
+
+def test_a_time_limit_of_none_keeps_the_workers(either: Any) -> None:
+    """Rule I1."""
+    either.settings["include"] = ["time_limits"]
+    with working(either, "--time-limit=0.5"):
+        assert repr(call(either, "sleep_with_none", 20)).startswith("TimeLimitExceeded")

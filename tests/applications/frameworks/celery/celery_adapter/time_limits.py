@@ -28,3 +28,8 @@ def errback(request: Any, error: BaseException, traceback: Any) -> None:
 @signals.task_failure.connect
 def record_failure(**details: Any) -> None:
     record("task_failure")
+
+
+@app.task(name="sleep_with_none", time_limit=None)
+def sleep_with_none(seconds: float) -> None:
+    time.sleep(seconds)
