@@ -378,6 +378,9 @@ const jobq__option jobq__options[] = {
     {"debugged", JOBQ__TYPE_BOOL, W, INTERNAL, FIELD(debugged), FORMAT("true or false"),
      .default_value = "false",
      .description = "a debugger is attached, so run the jobs in this process, without timeouts"},
+    {"default_queues", JOBQ__TYPE_BOOL, W, INTERNAL, FIELD(default_queues), FORMAT("true or false"),
+     .default_value = "false",
+     .description = "the queues come from a default or from settings, and not from the command"},
     {"holds_port", JOBQ__TYPE_BOOL, W, INTERNAL, FIELD(holds_port), FORMAT("true or false"),
      .default_value = "false",
      .description = "another process listens on a port for the application, which therefore cannot "

@@ -42,7 +42,7 @@ struct jobq__settings {
     bool urgent_queues_first;
     bool stop_when_empty, once, verbose, force, forward_signals, master_thread;
     int8_t preload; /* 1, 0 or JOBQ__PRELOAD_AUTO, which a worker resolves before it forks */
-    bool check_connections, inherit_connections, debugged, holds_port;
+    bool check_connections, inherit_connections, debugged, default_queues, holds_port;
     char *shared_sockets;
     int async_support; /* JOBQ__ASYNC_* */
     int recycle_scope; /* JOBQ__RECYCLE_* */

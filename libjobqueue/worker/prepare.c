@@ -12,6 +12,7 @@
 #include "worker/application/options.h"
 #include "worker/inline/inline.h"
 #include "worker/process/readiness.h"
+#include "worker/supervisor/pools.h"
 #include <jobqueue/sys/binding.h>
 #include <string.h>
 
@@ -258,6 +259,8 @@ int jobq__worker_prepare(jobq_worker *worker, const char *const *queues, size_t 
 
     if (needs_child_processes(&worker->run_conf->s))
         worker->run_conf->s.master_thread = false;
+    if (!worker->queues_given || jobq__pools_runs_named_pool())
+        worker->run_conf->s.default_queues = true;
     worker->sink_overridden = overrides && jobq__conf_is_set(overrides, output);
     reset_run_state(worker);
     jobq__store_allow_default_file(worker->queue->store);

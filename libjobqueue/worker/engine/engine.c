@@ -28,6 +28,7 @@
 #include "worker/engine/periodic/long_wait.h"
 #include "worker/engine/periodic/maintenance.h"
 #include "worker/engine/periodic/rounds.h"
+#include "worker/engine/periodic/unserved.h"
 #include "worker/engine/settle/postponed.h"
 #include "worker/engine/settle/reconcile.h"
 #include "worker/engine/settle/report.h"
@@ -58,6 +59,7 @@ typedef struct {
     jobq__resolve_cache resolved;
     jobq__running_log running_log;
     jobq__settlements settlements;
+    jobq__unserved unserved;
     jobq__weights weights;
     jobq__write_ahead write_ahead;
 } storage;
@@ -96,6 +98,7 @@ static jobq__engine *allocate(void)
     all->common.resolved = &all->resolved;
     all->common.running_log = &all->running_log;
     all->common.settlements = &all->settlements;
+    all->common.unserved = &all->unserved;
     all->common.weights = &all->weights;
     all->common.write_ahead = &all->write_ahead;
     return &all->common;
@@ -462,8 +465,10 @@ void jobq__engine_execute(jobq__engine *engine, const jobq__actions *actions, in
         send_heartbeat_and_request_polls(engine);
     if (engine->registered && jobq__declarations_store(engine))
         call_store(engine, actions, want_rescued);
-    if (jobq__engine_is_connected(engine))
+    if (jobq__engine_is_connected(engine)) {
         jobq__long_wait_tick(engine);
+        jobq__unserved_tick(engine);
+    }
     if (actions->give_up) {
         apply_stop(engine, actions);
         jobq__settlement_abandon_all(engine);

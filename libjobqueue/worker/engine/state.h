@@ -50,6 +50,7 @@ typedef struct {
     struct jobq__resolve_cache *resolved;
     struct jobq__running_log *running_log;
     struct jobq__settlements *settlements;
+    struct jobq__unserved *unserved;
     struct jobq__weights *weights;
     struct jobq__write_ahead *write_ahead;
 

@@ -188,6 +188,11 @@ bool jobq__pools_is_reload_mode(void)
     return is_reload_mode;
 }
 
+bool jobq__pools_runs_named_pool(void)
+{
+    return runs_named_pool;
+}
+
 int jobq__pools_check_assigned(int *code_out)
 {
     const char *assigned_pool = jobq__channel_open();

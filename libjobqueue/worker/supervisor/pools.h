@@ -15,5 +15,7 @@
 int jobq__pools_check_assigned(int *code_out);
 /* Whether this process runs under --reload, so that a supervisor watches its source files. */
 bool jobq__pools_is_reload_mode(void);
+/* Whether this process runs one of the application's named pools. */
+bool jobq__pools_runs_named_pool(void);
 
 #endif

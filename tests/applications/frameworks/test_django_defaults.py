@@ -95,6 +95,34 @@ def test_a_task_has_a_timeout_only_if_one_is_set(run, arguments, has_timeout):
 
 
 @on_sqlite
+def test_a_timeout_of_none_overrides_the_workers(project, run):  # noqa: F811
+    """Rule I1."""
+    project.options["TASK_OPTIONS"] = {"shop.default_tasks.has_timeout": {"timeout": None}}
+    run(
+        """
+        results = [task.enqueue() for task in (has_timeout, has_timeout_despite_none)]
+        work("--timeout=600")
+        assert [refreshed(result).return_value for result in results] == [False, False]
+        """
+    )
+
+
+@on_sqlite
+def test_the_worker_warns_of_jobs_in_a_queue_that_it_was_not_given(run):
+    """Rule N14."""
+    run(
+        """
+        native_unlisted.push(backend.queue)
+        command = [sys.executable, sys.argv[0], "jobqueue", "work", "--max-time=60"]
+        with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as worker:
+            has_warned = any('waiting in the queue "unlisted"' in line for line in worker.stderr)
+            worker.terminate()
+        assert has_warned
+        """
+    )
+
+
+@on_sqlite
 def test_a_task_that_is_killed_does_not_run_again(run):
     run(
         """

@@ -35,6 +35,16 @@ bool jobq__peers_have_handler(jobq__engine *engine, const jobq__delivery *delive
     return found;
 }
 
+bool jobq__peers_ignore_queue(jobq__engine *engine, jobq_slice queue)
+{
+    refresh_peers(engine);
+    for (const jobq_worker_record *peer = engine->peers->records.first_worker; peer;
+         peer = peer->next)
+        if (jobq__lines_contain(peer->queues, queue.p, queue.n))
+            return false;
+    return engine->peers->records.first_worker != NULL; /* at least this worker has a record */
+}
+
 /* Whether another worker on one of our queues has reserved more jobs than it is running. */
 static bool peer_may_return_jobs(jobq__engine *engine)
 {

@@ -16,6 +16,8 @@ typedef struct jobq__peers {
 
 /* Whether another worker on the job's queue has a handler for it. */
 bool jobq__peers_have_handler(jobq__engine *engine, const jobq__delivery *delivery);
+/* Whether the workers' records could be read, and none of them lists the queue. */
+bool jobq__peers_ignore_queue(jobq__engine *engine, jobq_slice queue);
 /* Briefly delays an exit with stop_when_empty if another worker may yet return jobs to the queues.
  * Call after each fetch. `idle` means that this worker has no job in flight. */
 void jobq__peers_delay_empty_exit(jobq__engine *engine, size_t fetched, bool idle);

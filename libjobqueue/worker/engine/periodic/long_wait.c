@@ -52,10 +52,8 @@ static int64_t age_of(const jobq__engine *engine, const jobq_record *record)
     return age_ms > 0 ? age_ms : 0;
 }
 
-/* Sets *job_out to the queue's first job in `state`, or to NULL. Returns 0 or an error code. The
- * queue's statistics are not used, because they take longer the more jobs there are. */
-static int read_first_job(jobq__engine *engine, jobq_slice queue, uint8_t state,
-                          const jobq_record **job_out)
+int jobq__read_first_job(jobq__engine *engine, jobq_slice queue, uint8_t state,
+                         const jobq_record **job_out)
 {
     jobq_list_params list = {
         .queue = queue, .state = state, .limit = 1, .keys_only = true, .out = &engine->scratch};
@@ -83,7 +81,7 @@ static int64_t ready_wait_ms(jobq__engine *engine, jobq_slice queue)
     /* An idle worker need not look for a ready job, because the store would have woken it. */
     if (found_queues_empty && has_idle_child(engine))
         return 0;
-    rc = read_first_job(engine, queue, JOBQ_READY, &job);
+    rc = jobq__read_first_job(engine, queue, JOBQ_READY, &job);
     if (rc < 0 || !job)
         return rc;
 
@@ -112,7 +110,7 @@ static int64_t blocked_wait_ms(jobq__engine *engine, jobq_slice queue, int64_t *
 
     if (*runnable_since_ms == 0)
         *runnable_since_ms = engine->now_ms;
-    rc = read_first_job(engine, queue, JOBQ_BLOCKED, &job);
+    rc = jobq__read_first_job(engine, queue, JOBQ_BLOCKED, &job);
     if (rc < 0 || !job)
         return rc;
     return jobq__min(age_of(engine, job), engine->now_ms - *runnable_since_ms);

@@ -34,6 +34,11 @@ typedef struct jobq__long_wait {
 int jobq__long_wait_init(jobq__engine *engine);
 void jobq__long_wait_free(jobq__engine *engine);
 
+/* Sets *job_out to the queue's first job in `state`, or to NULL. Returns 0 or an error code. The
+ * queue's statistics are not used, because they take longer the more jobs there are. */
+int jobq__read_first_job(jobq__engine *engine, jobq_slice queue, uint8_t state,
+                         const jobq_record **job_out);
+
 /* Call in each iteration of the engine's loop. Continues the pass, or starts one if due. */
 void jobq__long_wait_tick(jobq__engine *engine);
 

@@ -101,6 +101,8 @@ class DjangoWorker(Worker):
                 options.handler.setdefault("async_hook", True)  # runner.failed suits an event loop
                 options.handler |= _like_db_worker(django_task, options.handler, self.queue.driver)
                 self.handle(name, handler, failed=runner.failed, **options.handler)
+                if django_task.backend == backend.alias:
+                    self._core.describe_handler(django_task.queue_name, None, False, False)
                 if options.schedule:
                     schedule = in_project_zone(options.schedule)
                     self._core.schedule(backend.message(django_task), schedule)

@@ -592,6 +592,23 @@ def test_celery_beat_publishes_to_the_store_if_the_workers_leave_it_the_schedule
     assert project.queue.schedules() == []
 
 
+@pytest.mark.parametrize("runs_beat", [True, False])
+def test_the_worker_says_whether_it_runs_the_schedules(project, runs_beat):
+    """Rule G4."""
+    project.settings |= entry_with(3600) | ({} if runs_beat else {"jobqueue_beat": False})
+    assert project.work("--preload=false").count("runs beat_schedule") == runs_beat
+
+
+def test_the_worker_warns_of_tasks_in_a_queue_that_it_was_not_given(project):
+    """Rule N14."""
+    project.settings["task_annotations"] = {"note": {"queue": "mail"}}
+    project.app.send_task("note", ["a"], queue="mail")
+    with project.start(*WORK, "--max-time=60") as worker:
+        has_warned = any('jobs are waiting in the queue "mail"' in line for line in worker.stdout)
+        worker.terminate()
+    assert has_warned
+
+
 # ---- what is not supported ---------------------------------------------------------------------
 
 

@@ -73,6 +73,16 @@ def has_timeout_with_steps(context):
     return has_timeout.func(context)
 
 
+@jobqueue.django.task(takes_context=True, timeout=None)
+def has_timeout_despite_none(context):
+    return has_timeout.func(context)
+
+
+@jobqueue.task(queue="unlisted")
+def native_unlisted() -> None:
+    pass
+
+
 @task(takes_context=True)
 def run_forever(context):
     Path("starting").write_text(context.job.id)
