@@ -51,6 +51,14 @@ def test_copy_is_drained_like_the_original(kinds: tuple[str, str]) -> None:
         assert_drains_like_the_original(target)
 
 
+def hash_without_pause(store: Store) -> int:
+    """Leaves out what the pause of a source changes: its own row, and the control version."""
+    note = b"its jobs were copied to another store".hex()
+    version = r"(jobqueue_control VALUES\('version',|jobqueue_control .* FROM stdin;\nt\t)\d+"
+    text = re.sub(version, r"\1", store.dump())
+    return hash(tuple(line for line in text.splitlines() if note not in line))
+
+
 def test_large_store_is_copied_through_every_kind() -> None:
     with (
         empty_store("sqlite") as sqlite,
@@ -60,13 +68,13 @@ def test_large_store_is_copied_through_every_kind() -> None:
     ):
         sqlite.load(RELEASES[-1])
         sqlite.run_script("backlog.py")
-        before = sqlite.dump()
+        before = hash_without_pause(sqlite)
         copy(sqlite, postgres)
-        assert hash(sqlite.dump()) == hash(before)
+        assert hash_without_pause(sqlite) == before
 
-        before = postgres.dump()
+        before = hash_without_pause(postgres)
         copy(postgres, redis)
-        assert hash(postgres.dump()) == hash(before)
+        assert hash_without_pause(postgres) == before
 
         copy(redis, mariadb)
         assert list(map(int, mariadb.run_script("backlog.py").split())) == list(range(100_000))
