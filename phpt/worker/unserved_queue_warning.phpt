@@ -14,6 +14,7 @@ $queue = new JobQueue\Queue('memory:');
 $queue->push(new SendInvoice());
 $worker = (new JobQueue\Worker($queue))->register(SendInvoice::class);
 JobQueue\Console::run(['jobs.php', 'work', '--max-time=8'], $worker);
+?>
 --EXPECTF--
 Worker %s
 note: the job "invoice.send" goes to the queue "mail", %s

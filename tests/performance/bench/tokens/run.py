@@ -6,7 +6,6 @@ provider and two workers. All figures come from the provider's record of the cal
 """
 import asyncio
 import json
-import os
 import random
 import signal
 import subprocess
