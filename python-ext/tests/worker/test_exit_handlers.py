@@ -68,6 +68,54 @@ first, client, last = Failing(), DestructingClient(), Failing()
 
 
 @pytest.mark.parametrize("option", ["--processes=0", "--processes=2"])
+@pytest.mark.parametrize(
+    "setup",
+    ["client = Sender(Connection())", "client = Sender(); client.connections.append(Connection())"],
+    ids=["older", "newer"],
+)
+def test_object_is_destroyed_before_those_that_it_holds(program, setup, option):
+    source = f"""
+class Connection:
+    is_open = True
+    def __del__(self):
+        self.is_open = False
+class Sender(Client):
+    def __init__(self, *connections):
+        self.events, self.connections = [], list(connections)
+    def __del__(self):
+        if self.connections[0].is_open:
+            self.flush()
+def connect(event):
+    global client
+    {setup}
+worker.on("child.started", connect)
+"""
+    work(program, CLIENT + source, option)
+    assert sorted(program.records()) == list(range(JOBS))
+
+
+@pytest.mark.parametrize("processes", [0, 1])
+def test_child_does_not_stop_a_log_listener_that_serves_all_processes(program, processes):
+    source = """
+        import atexit, multiprocessing
+        from logging.handlers import QueueHandler, QueueListener
+        records = multiprocessing.Queue()
+        listener = QueueListener(records, logging.FileHandler("log"))
+        listener.start(), atexit.register(listener.stop)
+        logging.getLogger("shop").addHandler(QueueHandler(records))
+        def log_and_wait(job, n):  # the queue sends from a thread
+            logging.getLogger("shop").warning("job")
+            while os.path.getsize("log") <= n * len("job "):
+                time.sleep(0.01)
+        worker.handle("a", log_and_wait, timeout=3, tries=1)
+        """
+    program.queue.push_many([("a", n) for n in range(JOBS)])
+    options = {"recycle_jobs": 1} if processes else {}
+    assert program.run(source, processes=processes, **options).code == 0
+    assert (program.directory / "log").read_text().split() == ["job"] * JOBS
+
+
+@pytest.mark.parametrize("option", ["--processes=0", "--processes=2"])
 def test_thread_of_the_application_serves_jobs(program, option):
     source = """
         import atexit, queue as queues
