@@ -116,6 +116,19 @@ def test_synchronous_job_is_locked_out_by_the_job_that_dispatches_it(app):
 
 
 @differential
+def test_job_is_retried_with_a_cache_that_has_no_locks(app):
+    app.configure({"cache.default": "null"})
+    app.php(
+        f"""
+        $body = fn ($job) => $job->attempts() < 2 && $job->release();
+        dispatch(job('a', $body, tries: 2, middleware: [{LOCK}]));
+        """
+    )
+    app.work()
+    assert app.notes() == ["a 1", "a 2"]
+
+
+@differential
 def test_middleware_method_is_called_once_in_each_delivery(app):
     app.on_boot(
         rf"""class Locked extends Fixtures\TestJob {{

@@ -98,7 +98,9 @@ final class OverlapLocks
         $lock = $this->store->lock($name, $seconds, $owner);
 
         $holder = $this->job->native()->fence > 1 ? self::holderOf($lock) : '';
-        $wait = str_starts_with($holder, $this->ownerPrefix()) ? $this->recover($name, $holder, $history ?? []) : 0;
+        // The lock of the null cache names its own owner as the holder.
+        $isOfEarlierRun = $holder !== $owner && str_starts_with($holder, $this->ownerPrefix());
+        $wait = $isOfEarlierRun ? $this->recover($name, $holder, $history ?? []) : 0;
         if ($wait <= 0) {
             return $lock;
         }
