@@ -259,6 +259,20 @@ def test_redis_keeps_a_result_for_an_hour(project: Any, run: Any) -> None:  # no
 
 
 @on_sqlite
+def test_the_id_of_an_idempotent_push_is_not_kept_for_two_weeks(run: Any) -> None:
+    run(
+        """
+        name, payload, options = backend.message(echo)
+        options |= dict(id="report", idempotent=True, idempotent_for=0.001)
+        backend.push(name, payload, options)
+        work()
+        backend.push(name, payload, options)
+        assert backend.queue.find("report").state == "ready"
+        """
+    )
+
+
+@on_sqlite
 def test_keep_dead_may_be_shorter_than_two_weeks(run: Any) -> None:
     run(
         f"""{KEPT_FOR}
