@@ -100,7 +100,8 @@ static void test_pause_loses_no_line_of_a_pool(void **state)
 
 static void test_pause_loses_no_line_of_an_inline_worker(void **state)
 {
-    check_own_lines(*state, "processes=0 stop_when_empty=1 output=json");
+    /* The address sanitizer keeps freed memory, which would count as growth. */
+    check_own_lines(*state, "processes=0 stop_when_empty=1 output=json recycle_memory=0");
 }
 
 static void test_no_job_starts_until_the_buffer_has_emptied(void **state)
