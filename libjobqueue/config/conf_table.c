@@ -408,7 +408,7 @@ const jobq__option jobq__options[] = {
      .description = "the framework's timeout, unless the job, handler or worker sets that option"},
     {"default_keep_done", JOBQ__TYPE_SECONDS, H, INTERNAL, FIELD(default_keep_done_ms),
      RANGE_0(0, 315619200, "none"),
-     .description = "the framework's keep_done, unless that option is set or history_size is 0"},
+     .description = "keep_done for tracked jobs, unless that option is set or history_size is 0"},
     {"reports_unknown_names", JOBQ__TYPE_BOOL, H, INTERNAL, FIELD(reports_unknown_names),
      FORMAT("true or false"), .default_value = "false",
      .description = "the failure hook can also report a job whose name no worker has known"},

@@ -126,8 +126,8 @@ void jobq__policy_apply_retention(jobq__policy *policy, const jobq_record *recor
     policy->has_attachments = record->has_attachments;
     policy->tracked = record->tracked;
     policy->dedup_ms = record->dedup_ms;
-    /* A kept job holds its id, so a framework's default would override idempotent_for. */
-    if (policy->keeps_by_default && policy->dedup_ms > 0 && !policy->tracked)
+    /* A framework's default is for results that someone may read. A kept job also holds its id. */
+    if (policy->keeps_by_default && !policy->tracked)
         policy->keep_done_ms = 0;
     if (policy->tracked && policy->keep_done_ms < JOBQ__TRACKED_MIN_MS)
         policy->keep_done_ms = JOBQ__TRACKED_MIN_MS;

@@ -259,11 +259,12 @@ def test_redis_keeps_a_result_for_an_hour(project: Any, run: Any) -> None:  # no
 
 
 @on_sqlite
-def test_the_id_of_an_idempotent_push_is_not_kept_for_two_weeks(run: Any) -> None:
+@pytest.mark.parametrize("extra", [{}, {"idempotent": True, "idempotent_for": 0.001}])
+def test_the_id_of_an_untracked_push_is_not_kept_for_two_weeks(run: Any, extra: Any) -> None:
     run(
-        """
+        f"""
         name, payload, options = backend.message(echo)
-        options |= dict(id="report", idempotent=True, idempotent_for=0.001)
+        options |= dict(id="report", **{extra})
         backend.push(name, payload, options)
         work()
         backend.push(name, payload, options)
