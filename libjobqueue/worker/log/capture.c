@@ -508,6 +508,13 @@ static int64_t prepare_polls(jobq__capture *capture, const int fds[2], int64_t n
     return wait_ms;
 }
 
+/* An exit handler may still complete the child's line. Only a line of the dispatcher then ends it,
+ * because the text could also be the last job's. */
+static bool is_exiting(const pipe_stream *stream)
+{
+    return !stream->exited && stream->slot && atomic_load(&stream->slot->exiting_since_ms);
+}
+
 /* Handles the result of poll() for stream i. Returns true if data was read. */
 static bool read_if_ready(jobq__capture *capture, size_t i)
 {
@@ -517,7 +524,8 @@ static bool read_if_ready(jobq__capture *capture, size_t i)
     if (polled->fd < 0)
         return false;
     if (!polled->revents) { /* the pipe is empty */
-        end_abandoned_line(stream, stream->oldest_job_at_poll);
+        if (!is_exiting(stream))
+            end_abandoned_line(stream, stream->oldest_job_at_poll);
         return false;
     }
     if (!is_dispatcher(stream) && !stream->is_stderr)

@@ -335,12 +335,17 @@ bool jobq__logger_is_json(const jobq__logger *logger)
 
 void jobq__logger_free(jobq__logger *logger)
 {
+    int64_t lost;
+
     if (!logger)
         return;
     end_window(logger, jobq__clock_mono_ms());
-    jobq__output_close(&logger->to.out);
+    lost = jobq__output_close(&logger->to.out) + jobq__output_close(&logger->to.children);
+    if (logger->to.err_writer == &logger->to.err) { /* it may still have a reader */
+        logger->to.err.dropped += lost;
+        jobq__output_flush(&logger->to.err, jobq__clock_mono_ms());
+    }
     jobq__output_close(&logger->to.err);
-    jobq__output_close(&logger->to.children);
     jobq__buf_free(&logger->line);
     jobq__free(logger);
 }

@@ -345,16 +345,21 @@ void jobq__output_flush(jobq__output *out, int64_t mono_ms)
     write_pending(out, /* wait_ms */ 0);
 }
 
-void jobq__output_close(jobq__output *out)
+int64_t jobq__output_close(jobq__output *out)
 {
+    int64_t lost = out->dropped;
+
     if (out->callback)
         flush_to_callback(out);
     else
         write_pending(out, CLOSE_WAIT_MS);
+    if (pending_bytes(out) > 0)
+        lost += count_lines(out->pending.p + out->written, pending_bytes(out));
     jobq__buf_free(&out->pending);
     out->written = 0;
     if (out->path)
         close(out->fd);
+    return lost;
 }
 
 /* ---- a worker's three outputs ---------------------------------------------------------------- */

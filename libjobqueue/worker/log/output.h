@@ -51,8 +51,9 @@ typedef struct jobq__output {
 void jobq__output_init(jobq__output *out, int fd);
 void jobq__output_init_callback(jobq__output *out, jobq_line_function callback, void *user_data);
 int jobq__output_open(jobq__output *out, const char *path); /* returns 0 or an error code */
-/* Flushes, waiting only briefly for a slow reader, and frees the writer's resources. */
-void jobq__output_close(jobq__output *out);
+/* Flushes, waiting only briefly for a slow reader, and frees the writer's resources. Returns the
+ * number of lines that are lost without a notice. */
+int64_t jobq__output_close(jobq__output *out);
 
 /* ---- writing --------------------------------------------------------------------------------- */
 

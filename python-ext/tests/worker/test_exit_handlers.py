@@ -203,3 +203,16 @@ def test_only_the_master_removes_what_all_children_use(program, setup):
     path = run.records()[0][0]
     assert run.records() == [[path, True]] * JOBS and "Traceback" not in run.err
     assert not (program.directory / path).exists()
+
+
+def test_line_of_an_exit_handler_stays_whole(program):
+    """Rule D7."""
+    source = """
+        import atexit
+        def flush():
+            print("flushing ", end="", flush=True)
+            time.sleep(0.3)
+            print("done")
+        worker.on("child.started", lambda event: atexit.register(flush))
+        """
+    assert "flushing done\n" in program.run(source, output="quiet").out

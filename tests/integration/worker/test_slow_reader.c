@@ -146,6 +146,7 @@ static void check_exit_within_drain(pool *p, const char *options)
     stopped_ms = jobq__clock_mono_ms();
     pool_stop(p);
     assert_in_range(jobq__clock_mono_ms() - stopped_ms, 1000, 20000);
+    assert_true(pool_output_contains(p, " lines dropped\n")); /* on stderr */
     close(fd);
 }
 
