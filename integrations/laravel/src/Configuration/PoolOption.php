@@ -60,7 +60,7 @@ final class PoolOption
             new self(
                 'preload',
                 'a boolean or "auto"',
-                'Boot once and fork (true) or boot each child (false); auto forks unless booting connects',
+                'Boot once and fork (true) or boot each child (false); auto forks if that is safe',
                 default: 'auto',
             ),
             new self(

@@ -83,7 +83,7 @@ final class WorkCommand extends Command implements SignalableCommandInterface
         ],
         'preload' => [
             'negatable',
-            'Boot the application once and fork it (if omitted, unless it connects while booting), ' .
+            'Boot the application once and fork it (if omitted, only if that is safe), ' .
             'instead of booting it in each child',
         ],
         'prefetch' => [
