@@ -5,8 +5,8 @@ declare(strict_types=1);
 
 namespace JobQueue\Laravel\Execution;
 
+use Illuminate\Cache\ArrayStore;
 use Illuminate\Cache\Lock;
-use Illuminate\Cache\NoLock;
 use Illuminate\Cache\Repository;
 use Illuminate\Contracts\Cache\LockProvider;
 use Illuminate\Queue\Middleware\WithoutOverlapping;
@@ -107,12 +107,10 @@ final class OverlapLocks
         $this->job->postpone($wait);
 
         // The real lock could become free at this moment, and the job would then run although it is postponed.
-        return new class ($name, 0) extends NoLock {
-            public function acquire(mixed ...$arguments): bool
-            {
-                return false;
-            }
-        };
+        $alwaysLocked = new ArrayStore();
+        $alwaysLocked->lock($name)->get();
+
+        return $alwaysLocked->lock($name);
     }
 
     /**
