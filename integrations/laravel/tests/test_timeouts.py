@@ -1,7 +1,10 @@
 # SPDX-License-Identifier: MIT
 """Jobs that exceed their timeout."""
+import subprocess
+import time
+
 import pytest
-from application import DRIVER, differential
+from application import DRIVER, POOL, STOCK, differential
 
 
 @pytest.mark.smoke
@@ -117,3 +120,23 @@ def test_job_can_disable_the_timeout(app):
     app.php("dispatch(job('a', fn () => record(sleep(2)), timeout: 0));")
     app.work("--timeout=1")
     assert app.notes() == ["a 1", 0]
+
+
+@pytest.mark.parametrize("kind", [STOCK, POOL])
+def test_blocked_log_does_not_time_out_one_job_after_another(make_app, kind):
+    """Rule G18."""
+    with make_app(kind) as app:
+        app.php(
+            r"""
+            $log = fn (int $row) => Log::channel('stderr')->info("row $row " . str_repeat('.', 150));
+            dispatch(job('a', fn () => array_map($log, range(1, 5000)), timeout: 2));
+            dispatch(job('b', fn () => [$log(1), record('b done')]));
+            """
+        )
+        worker = app.start_worker("--stop-when-empty", stderr=subprocess.PIPE)
+        app.wait_for("a 1")
+        time.sleep(5)
+        assert "b 1" not in app.notes()
+        worker.communicate()
+        app.work()
+        assert app.notes().count("b done") == 1
