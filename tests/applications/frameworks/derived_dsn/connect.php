@@ -31,7 +31,7 @@ if ($client === 'doctrine') {
 } else {
     $app = new Illuminate\Foundation\Application($packages);
     $database = ['connections' => ['own' => $settings], 'redis' => $settings];
-    $app['config'] = new Illuminate\Config\Repository(['database' => $database]);
+    $app['config'] = new Illuminate\Config\Repository(['database' => $database, 'queue' => ['connections' => []]]);
     $own = fn() => match ($client) {
         'database' => (new Illuminate\Database\Connectors\ConnectionFactory($app))->make($settings)->select('SELECT 1'),
         'redis' => (new Illuminate\Redis\RedisManager($app, 'phpredis', $settings))->connection('own')->get('key'),
