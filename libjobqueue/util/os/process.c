@@ -79,13 +79,6 @@ char jobq__process_state(int id)
     return name_end && name_end[1] ? name_end[2] : '\0';
 }
 
-bool jobq__process_is_running(int pid)
-{
-    const char state = jobq__process_state(pid);
-
-    return state && state != 'Z' && state != 'X';
-}
-
 static int reopen_if_read_only(void *user_data, int fd)
 {
     struct stat st;

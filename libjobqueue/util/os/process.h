@@ -38,7 +38,12 @@ int jobq__process_thread_count(void);
  * S. */
 char jobq__process_state(int id);
 /* Whether the process exists and has not exited. */
-bool jobq__process_is_running(int pid);
+static inline bool jobq__process_is_running(int pid)
+{
+    const char state = jobq__process_state(pid);
+
+    return state && state != 'Z' && state != 'X';
+}
 /* Like pthread_create. The thread blocks all Unix signals, so that they reach the application's
  * threads. */
 int jobq__thread_start(pthread_t *thread_out, void *(*run)(void *), void *argument);
